@@ -38,6 +38,7 @@ export type {
   Codec,
   CopyFault,
   MachineInfo,
+  MachineMaker,
   Machines,
   ReadOptions,
   Replicated,

@@ -10,6 +10,7 @@ import { headOf, invalidOption, refuseUnknown, sharedOptions, withoutRequestId }
 import type { Cluster } from '../contract/cluster.js'
 import type { ControlCaller, Params } from '../contract/control.js'
 import type { EventOptions } from '../contract/events.js'
+import { type NamespaceRef, namespaceRemoved } from '../model/namespace.js'
 
 /** How often a follower asks. An empty answer costs the leader one round of heartbeats. */
 const followEveryMs = 300
@@ -18,6 +19,7 @@ interface Page<Item> {
   readonly items: readonly Item[]
   readonly newest: number
   readonly more?: boolean
+  readonly namespace?: NamespaceRef
   readonly stale?: boolean
 }
 
@@ -42,8 +44,14 @@ function history<Item>(
     throw invalidOption('since', `${name}: since: expected a valid Date`, undefined)
   if (typeof follow !== 'boolean') throw invalidOption('follow', `${name}: follow: expected true or false`, follow)
   let after = 0
+  let namespaceId: string | undefined
   async function* unread(): AsyncGenerator<Item> {
-    const { items, newest, more, stale } = await read({ after, sinceMs: since.getTime() }, headOf(name, withoutRequestId(o)))
+    const { items, newest, more, stale, namespace } = await read(
+      { after, sinceMs: since.getTime() },
+      headOf(name, withoutRequestId(o)),
+    )
+    namespaceId ??= namespace?.id
+    if (namespace !== undefined && namespace.id !== namespaceId) throw namespaceRemoved(namespace.name)
     if (stale === true && items.length === 0 && !follow) {
       // An empty answer has no event that could carry the mark.
       const { voters, reachable } = (await caller.call('status', {}, headOf(name, withoutRequestId(o)))).quorum

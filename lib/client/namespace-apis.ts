@@ -1,36 +1,59 @@
 /** The objects that `cluster.namespace()` gives. Each namespace has leases of its own, which end when the peer or client stops. */
 import type { Logger } from '../base/logger.js'
 import type { Cluster } from '../contract/cluster.js'
+import type { ControlCaller } from '../contract/control.js'
+import type { KV } from '../contract/kv.js'
 import type { Replication } from '../contract/machines.js'
 import { Coordinator } from '../coordination/index.js'
 import type { HolderWorld } from '../coordination/world.js'
-import { replicationOver } from '../machines/index.js'
+import { type OwnMachines, replicationOver } from '../machines/index.js'
 import { clusterOver } from './cluster.js'
 import { callerIn } from './namespaces.js'
 
 export interface ApiWorld extends HolderWorld {
   readonly logger: Logger
+  /** Undefined for a client. */
+  readonly machines?: OwnMachines
 }
 
+interface Made {
+  readonly api: Cluster & Replication
+  readonly coordinator: Coordinator
+}
+
+/**
+ * An object that nobody uses is left to the garbage collector, so a platform may touch any number of namespaces. Each part of an
+ * object, and each of its leases and subscriptions, refers to its caller, and the caller keeps the object.
+ */
 export class NamespaceApis {
   readonly #world: ApiWorld
-  readonly #made = new Map<string, { readonly api: Cluster & Replication; readonly coordinator: Coordinator }>()
+  readonly #made = new Map<string, WeakRef<Made>>()
+  readonly #keptBy = new WeakMap<ControlCaller | Disposable, Made>()
+  /** The registrations of `kv.onLost`, which must outlast a time without leases. */
+  readonly #listening = new Set<Disposable>()
+  readonly #collected = new FinalizationRegistry<string>((name) => {
+    if (this.#made.get(name)?.deref() === undefined) this.#made.delete(name)
+  })
   #isStopped = false
 
   constructor(world: ApiWorld) {
     this.#world = world
   }
 
-  readonly get = (name: string): Cluster & Replication => this.#made.get(name)?.api ?? this.#make(name)
+  readonly get = (name: string): Cluster & Replication => this.#made.get(name)?.deref()?.api ?? this.#make(name)
+
+  coordinators(): readonly Coordinator[] {
+    return [...this.#made.values()].flatMap((ref) => ref.deref()?.coordinator ?? [])
+  }
 
   /** As `Coordinator.stop`. */
   async stop(deserted?: AbortSignal): Promise<void> {
     this.#isStopped = true
-    await Promise.all(Array.from(this.#made.values(), ({ coordinator }) => coordinator.stop(deserted)))
+    await Promise.all(this.coordinators().map((coordinator) => coordinator.stop(deserted)))
   }
 
   #make(name: string): Cluster & Replication {
-    const { clock, logger, detour } = this.#world
+    const { clock, logger, detour, machines } = this.#world
     const caller = callerIn(name, this.#world.caller)
     const detourIn = () => {
       const other = detour?.()
@@ -38,13 +61,24 @@ export class NamespaceApis {
     }
     const coordinator = new Coordinator({ ...this.#world, caller, ...(detour && { detour: detourIn }) })
     if (this.#isStopped) void coordinator.stop()
+    const cluster = clusterOver(caller, clock, (head) => coordinator.processLease(head), logger)
+    const onLost: KV['onLost'] = (listener) => {
+      const registration = cluster.kv.onLost(listener)
+      this.#listening.add(registration)
+      this.#keptBy.set(registration, made)
+      return { [Symbol.dispose]: () => void (this.#listening.delete(registration) && registration[Symbol.dispose]()) }
+    }
     const api = {
-      ...clusterOver(caller, clock, (head) => coordinator.processLease(head), logger),
+      ...cluster,
+      kv: { ...cluster.kv, onLost },
       ...coordinator.api,
-      ...replicationOver({ caller, clock }, logger),
+      ...replicationOver({ caller, clock, own: machines, namespace: name }, logger),
       namespace: this.get,
     }
-    this.#made.set(name, { api, coordinator })
+    const made: Made = { api, coordinator }
+    this.#made.set(name, new WeakRef(made))
+    this.#keptBy.set(caller, made)
+    this.#collected.register(made, name)
     return api
   }
 }

@@ -2,6 +2,7 @@
 
 import * as v from 'valibot'
 import type { EventFacts } from '../model/event.js'
+import type { NamespaceRef } from '../model/namespace.js'
 import { returns, verb } from './define.js'
 import { count, restrictedTo } from './schemas.js'
 
@@ -32,7 +33,12 @@ export const eventVerbs = {
   /** Events with ids above `after`. A worker's key sees none about secrets and configs. */
   'events.list': verb({
     params: v.strictObject({ after: count, sinceMs: v.number(), restrictedTo }),
-    result: returns<{ readonly items: readonly ClusterEvent[]; readonly newest: number; readonly stale?: boolean }>(),
+    result: returns<{
+      readonly items: readonly ClusterEvent[]
+      readonly newest: number
+      readonly namespace?: NamespaceRef
+      readonly stale?: boolean
+    }>(),
     effect: 'read',
     stale: 'marked',
     access: 'restricted',

@@ -7,11 +7,13 @@ import type { Call } from './call.js'
 import { requestIdCharsMax } from './call.js'
 import { returns, verb } from './define.js'
 import type { List, Version } from './objects.js'
-import { bytes, count, key } from './schemas.js'
+import { bytes, count, key, ref } from './schemas.js'
 
 export interface KeyEntry {
   /** The whole key, with its prefix. */
   readonly key: string
+  /** Absent in `default`. */
+  readonly namespace?: string
   /** The stored bytes. */
   readonly value: Uint8Array
   /** The version of the key's last write. */
@@ -59,8 +61,9 @@ export type KeyChange =
       readonly value: Uint8Array
       readonly version: Version
       readonly keyVersion: Version
+      readonly namespace?: string
     }
-  | { readonly type: 'removed'; readonly key: string; readonly version: Version }
+  | { readonly type: 'removed'; readonly key: string; readonly version: Version; readonly namespace?: string }
   /** The reader is up to date. Comes at the start and every 10 s. */
   | { readonly type: 'mark'; readonly version: Version }
   /** Changes were missed. List the keys again, then keep reading. */
@@ -179,9 +182,9 @@ export const kvVerbs = {
     level: 3,
     isQueued: true,
   }),
-  /** A page: the keys past `after`. */
+  /** A page: the keys past `after`. In a list of all namespaces, `afterIn` is the namespace of that key. */
   'kv.list': verb({
-    params: v.strictObject({ prefix: key, after: v.optional(key) }),
+    params: v.strictObject({ prefix: key, after: v.optional(key), afterIn: v.optional(ref) }),
     result: returns<List<KeyEntry> & { readonly more: boolean }>(),
     effect: 'read',
     stale: 'refused',

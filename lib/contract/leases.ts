@@ -5,7 +5,7 @@ import { claimKinds, claimNameBytesMax, leaderDuty, leaseMsMax, leaseMsMin, runE
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { List } from './objects.js'
-import { count } from './schemas.js'
+import { count, nothing } from './schemas.js'
 
 /** The right to do some work, which one process has at a time. */
 export interface Turn {
@@ -95,13 +95,15 @@ export interface DutyRun<Fence = bigint> {
 export interface Duty<Fence = bigint> {
   /** The leader's work is named `(leader)`. */
   readonly name: string
+  /** Absent in `default`. */
+  readonly namespace?: string
   /** Which call uses the name. */
   readonly kind: 'lock' | 'singleton' | 'schedule' | 'leader'
   /** Absent while no process has the turn. */
   readonly holder?: Claimant & { readonly fence: Fence }
   /** In order of asking. */
   readonly waiting: readonly Claimant[]
-  /** The last 20 runs, newest first. Empty for a lock. */
+  /** The last 20 runs, newest first. Empty for a lock. A list of all namespaces has only the last run. */
   readonly runs: readonly DutyRun<Fence>[]
   /** Only for a schedule: its settings. */
   readonly schedule?: { readonly expression: string; readonly timezone: string; readonly missed: 'skip' | 'run-once' }
@@ -136,6 +138,12 @@ export interface Locks {
 export interface Duties {
   /** Leader work, singletons, schedules and locks, by name. */
   list(o?: Call): Promise<List<Duty>>
+  /**
+   * Ends every lease of this namespace, with its locks, turns and ephemeral keys, so that the namespace can be removed. Revoke its
+   * access keys first: a holder that can still call learns of the loss only afterwards, and offers its work again.
+   * @throws ERR_SKEIN_PRECONDITION in `default`, ERR_SKEIN_FORBIDDEN (not an admin)
+   */
+  evict(o?: Call): Promise<void>
 }
 
 export interface Coordination {
@@ -212,10 +220,13 @@ export const leaseVerbs = {
     level: 3,
     lane: 'claims',
   }),
-  /** Writes nothing to the log. `sent` counts the grants on the holder's `lease` stream, and is null if the leader has none. */
+  /**
+   * Writes nothing to the log. `sent` counts the grants on the holder's `lease` stream, and is null if the leader has none.
+   * `isKeyless`: the lease has no ephemeral key. Never set in `default`, where a process keeps its one lease for keys.
+   */
   'leases.renew': verb({
     params: byLease,
-    result: returns<{ readonly sent: number | null; readonly wallMs: number }>(),
+    result: returns<{ readonly sent: number | null; readonly wallMs: number; readonly isKeyless?: true }>(),
     effect: 'write',
     access: 'everybody',
     keyRole: 'coordinator',
@@ -312,6 +323,15 @@ export const leaseVerbs = {
     keyRole: 'coordinator',
     level: 5,
     lane: 'claims',
+  }),
+  'duties.evict': verb({
+    params: nothing,
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'admin',
+    audit: 'always',
+    level: 5,
   }),
   'duties.list': verb({
     params: v.strictObject({ only: v.optional(v.literal('lock')) }),

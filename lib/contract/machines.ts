@@ -35,6 +35,12 @@ export interface StateMachine<C, R, Q = unknown, A = unknown> {
   restore(chunks: AsyncIterable<Uint8Array>, from?: { readonly version?: number }): Promise<void>
 }
 
+/**
+ * Makes a new object for one namespace, `default` included, when a manager first needs it there. Returns undefined for a
+ * namespace that does not get this machine.
+ */
+export type MachineMaker = (namespace: string) => StateMachine<unknown, unknown> | undefined
+
 export interface ReadOptions extends Call {
   /**
    * `linearizable` (default) sees every command acknowledged before the call. `lease` currently does the same.
@@ -69,6 +75,8 @@ export interface Replicated<C, R, Q = unknown, A = unknown> {
 export interface MachineInfo {
   /** The name under which the machine is replicated. */
   readonly name: string
+  /** Absent in `default`. */
+  readonly namespace?: string
   /** The log index of the last command. */
   readonly index: number
   /** The size of the last stored snapshot. */
@@ -96,7 +104,8 @@ export interface Machines {
   /** The machines that have received a command. */
   list(o?: Call): Promise<List<MachineInfo>>
   /**
-   * Deletes a machine's state for good. Copies that are still running refuse calls until their peers restart.
+   * Deletes a machine's state for good. Copies that are still running refuse calls until their peers restart, unless a
+   * `MachineMaker` made them.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN (a worker's key)
    */
   remove(name: string, o?: Call): Promise<void>
@@ -106,6 +115,7 @@ export interface Replication {
   /**
    * Returns the handle of a state machine. On a peer it also names the machine, as the option `machines` does. On a manager it
    * resolves once the copy has caught up with that manager's log. A process that never manages may pass only the codec.
+   * An object serves one namespace.
    * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_ALREADY_EXISTS (the name has another object), ERR_SKEIN_MACHINE_FAILED,
    * ERR_SKEIN_TIMEOUT, ERR_SKEIN_STOPPED
    * @example

@@ -17,7 +17,7 @@ export interface Node extends Meta {
   readonly becoming: NodeRole | undefined
   /** Whether the node takes new tasks, and keeps those that it has. */
   readonly availability: Availability
-  /** Set on a drained node. `stopped` names the first 100 tasks that were stopped for lack of room or time. */
+  /** Set on a drained node. `stopped` names the first 100 tasks that were stopped for lack of room or time, such as `web.1` or `shop/web.1`. */
   readonly drain?: { readonly until: Date; readonly stopped: readonly string[] }
   /** Whether the leader is in contact with the node. */
   readonly state: NodeState

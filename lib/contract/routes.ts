@@ -38,6 +38,8 @@ export interface RouteCertificate {
   readonly host: string
   /** The name of a service with a route for the host. */
   readonly service: string
+  /** The namespace of that service. Absent in `default`. */
+  readonly namespace?: string
   /** Whether the cluster orders the certificate, or reads it from a secret. */
   readonly source: 'acme' | 'secret'
   /** `ordered`: the first order is under way. `failing`: the last order failed, which only the leader knows. */

@@ -11,6 +11,7 @@ import { leaderDuty } from '../model/lease.js'
 import { OptionWarnings } from '../model/option-warnings.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpected } from './duty-options.js'
 import { DutyRunner, holdForWork, type Offer } from './duty-runner.js'
+import type { HeldLease } from './held-lease.js'
 import { LeasePool } from './lease-pool.js'
 import { acquireLock, unlessHeld } from './lock.js'
 import { OwnLocks } from './own-locks.js'
@@ -20,7 +21,7 @@ import type { HolderWorld } from './world.js'
 
 /** How long a stop waits for each answer of the cluster. Without an answer, the leases expire by themselves. */
 const farewellMs = 1_000
-const always = (): boolean => true
+const mayHaveKeys = (lease: HeldLease): boolean => lease.mayHaveKeys
 
 export class Coordinator {
   readonly #world: HolderWorld
@@ -55,7 +56,10 @@ export class Coordinator {
       },
       list: (o) => this.#list('locks.list', { only: 'lock' }, o),
     },
-    duties: { list: (o) => this.#list('duties.list', {}, o) },
+    duties: {
+      list: (o) => this.#list('duties.list', {}, o),
+      evict: async (o) => void (await this.#world.caller.call('duties.evict', {}, headOf('duties.evict', o))),
+    },
     singleton: (name, work, o) => {
       const label = labelOf('singleton', name)
       this.#warnings.bareNumber('singleton', o, 'leaseMs')
@@ -110,14 +114,14 @@ export class Coordinator {
   }
 
   /** Reports a lost link to a manager. Only the leader needs this, because its own leases use no link that could break. */
-  managerLost(): void {
-    if (this.#leadingTerm !== undefined) this.#pool.connectionBroke()
+  managerLost(ofNamespaces: Iterable<Coordinator> = []): void {
+    if (this.#leadingTerm !== undefined) for (const each of [this, ...ofNamespaces]) each.#pool.connectionBroke()
   }
 
-  /** A lease that stays open until the process stops. If its signal aborts, the next call opens a new lease. */
-  async processLease({ signal }: Pick<CallHead, 'signal'> = {}): Promise<{ readonly id: string; readonly signal: AbortSignal }> {
+  /** The lease for ephemeral keys, which stays open while it may have any. If its signal aborts, the next call opens a new lease. */
+  async processLease({ signal }: Pick<CallHead, 'signal'> = {}): Promise<HeldLease> {
     for (;;) {
-      const opened = this.#pool.get(defaultTerms, always)
+      const opened = this.#pool.get(defaultTerms, mayHaveKeys)
       const lease = await (signal === undefined ? opened : abortable(opened, signal, 'lease'))
       if (lease.isLive()) return lease
     }

@@ -64,6 +64,10 @@ export class HeldLease {
   #cancelExpiry: (() => void) | undefined
   #cancelRenewals: (() => void) | undefined
   #closed: Promise<void> | undefined
+  #keyWrites = 0
+  #keyWrittenMs = Number.NEGATIVE_INFINITY
+  /** When the last renewal was sent whose answer said that the lease has no keys. */
+  #keylessMs = Number.NEGATIVE_INFINITY
 
   constructor(world: HolderWorld, { lease, ttlMs, wallMs }: Result<'leases.open'>, sentMs: number, shared: Shared) {
     this.id = lease
@@ -95,6 +99,21 @@ export class HeldLease {
 
   get signal(): AbortSignal {
     return this.#ended.signal
+  }
+
+  /** Keeps `mayHaveKeys` true from now until a renewal after the write says otherwise. */
+  async writeKeys<T>(write: () => Promise<T>): Promise<T> {
+    this.#keyWrites++
+    try {
+      return await write()
+    } finally {
+      this.#keyWrites--
+      this.#keyWrittenMs = this.#world.clock.now()
+    }
+  }
+
+  get mayHaveKeys(): boolean {
+    return this.#keyWrites > 0 || this.#keylessMs <= this.#keyWrittenMs
   }
 
   /** Reads the clock, because other callbacks can run before the expiry timer when the process wakes from a pause. */
@@ -202,14 +221,16 @@ export class HeldLease {
     const sentMs = clock.now()
     try {
       const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
-      const { sent, wallMs } = await caller.call('leases.renew', { lease: this.id }, head)
+      const { sent, wallMs, isKeyless } = await caller.call('leases.renew', { lease: this.id }, head)
       if (!this.isLive() || sentMs < this.#renewedMs) return
       this.#renewedMs = sentMs
+      this.#keylessMs = isKeyless ? sentMs : Number.NEGATIVE_INFINITY
       this.#wallOffsetMs = wallMs - clock.now()
       this.#armExpiry()
       if (this.#stream === undefined || this.#stream.sinceMs < sentMs) this.#checkStream(sent)
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
+      if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) this.#lose('its namespace was removed')
       // After any other error the next renewal tries again. A manager before 0.5.0 refuses renewals along with the app's calls.
       if (!isSkeinError(error, 'ERR_SKEIN_BUSY')) return
       await pause(clock, busyAgainMs, this.signal)

@@ -23,7 +23,7 @@ const writesAtOnce = 256
 interface Entry {
   readonly opened: Promise<HeldLease>
   isUsed: boolean
-  readonly pins: Set<() => boolean>
+  readonly pins: Set<(lease: HeldLease) => boolean>
 }
 
 export class LeasePool {
@@ -44,7 +44,7 @@ export class LeasePool {
   }
 
   /** @param pin While this returns true, the lease stays open without claims. */
-  get(terms: LeaseTerms, pin?: () => boolean): Promise<HeldLease> {
+  get(terms: LeaseTerms, pin?: (lease: HeldLease) => boolean): Promise<HeldLease> {
     if (this.#closed.signal.aborted) return Promise.reject(this.#closed.signal.reason)
     const key = `${terms.ttlMs} ${terms.mayExtend}`
     const entry = this.#entries.get(key) ?? this.#add(key, terms)
@@ -101,7 +101,7 @@ export class LeasePool {
   #keep(key: string, entry: Entry, lease: HeldLease): HeldLease {
     this.#closed.signal.throwIfAborted()
     const cancel = this.#world.clock.every(idleMs, () => {
-      if (!entry.isUsed && lease.claims.size === 0 && ![...entry.pins].some((pin) => pin())) void lease.close(undefined)
+      if (!entry.isUsed && lease.claims.size === 0 && ![...entry.pins].some((pin) => pin(lease))) void lease.close(undefined)
       entry.isUsed = false
     })
     lease.signal.addEventListener('abort', () => {

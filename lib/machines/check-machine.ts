@@ -1,6 +1,6 @@
 /** Validates the machines that an app passes. */
 import { types } from 'node:util'
-import type { Codec, StateMachine } from '../contract/machines.js'
+import type { Codec, MachineMaker, StateMachine } from '../contract/machines.js'
 import { isMachineName, machineNameWords, machinesMax } from '../model/machine.js'
 import { invalidOption } from '../model/options.js'
 
@@ -10,13 +10,28 @@ type Unchecked = Partial<Record<keyof AnyMachine, unknown>> | null | undefined
 const methods = ['apply', 'snapshot', 'restore'] as const
 
 /** Checks the option `machines`. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function checkMachines(machines: unknown): ReadonlyMap<string, AnyMachine> {
+export function checkMachines(machines: unknown): ReadonlyMap<string, AnyMachine | MachineMaker> {
   if (Object.prototype.toString.call(machines) !== '[object Object]' || isWhole(machines))
     throw invalidOption('machines', 'machines: expected an object of machines by name, such as { ledger: machine }', undefined)
   const entries = Object.entries(machines as object)
   if (entries.length > machinesMax)
     throw invalidOption('machines', `machines: expected at most ${machinesMax}, got ${entries.length}`, entries.length)
-  return new Map(entries.map(([name, machine]) => [checkName('machines', name), checkMachine(`machines.${name}`, machine)]))
+  return new Map(
+    entries.map(([name, machine]) => [
+      checkName('machines', name),
+      isMaker(machine) ? checkMaker(name, machine) : checkMachine(`machines.${name}`, machine),
+    ]),
+  )
+}
+
+export function isMaker(value: unknown): value is MachineMaker {
+  return typeof value === 'function' && !('codec' in value)
+}
+
+function checkMaker(name: string, make: MachineMaker): MachineMaker {
+  if (!types.isAsyncFunction(make) && !/^class\b/.test(Function.prototype.toString.call(make))) return make
+  const words = `machines.${name}: expected a machine, or a synchronous function that returns one, such as () => new Ledger()`
+  throw invalidOption(`machines.${name}`, words, undefined)
 }
 
 export function checkName(option: string, name: unknown): string {

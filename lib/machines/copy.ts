@@ -5,7 +5,7 @@ import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 import type { StateMachine } from '../contract/machines.js'
-import type { Digest, Machine } from '../model/machine.js'
+import { type Digest, type Machine, plainName } from '../model/machine.js'
 import type { View } from '../store/view.js'
 import { CatchUp } from './catch-up.js'
 import { versionOf } from './codec-version.js'
@@ -330,7 +330,7 @@ export class Copy {
       this.#log(why, error)
       return error
     }
-    const words = `machine ${this.name}: it was removed from the cluster; to begin anew, restart the managers with new objects`
+    const words = `machine ${plainName(this.name)}: it was removed from the cluster; to begin anew, restart the managers with new objects`
     return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
   }
 
@@ -341,11 +341,13 @@ export class Copy {
         : this.#inside === undefined
           ? "this manager's copy is still behind the log; allow a longer deadlineMs"
           : `its ${this.#inside}() has not finished; allow a longer deadlineMs, or if it hangs, ${restartWords}`
-    const words = `machine ${this.name}: after ${Math.round(timeoutMs)} ms, ${why}`
+    const words = `machine ${plainName(this.name)}: after ${Math.round(timeoutMs)} ms, ${why}`
     return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'machine', timeoutMs })
   }
 
   #stopped(): SkeinError {
-    return new SkeinError('ERR_SKEIN_STOPPED', `machine ${this.name}: this peer no longer runs as a manager`, { what: 'manager' })
+    return new SkeinError('ERR_SKEIN_STOPPED', `machine ${plainName(this.name)}: this peer no longer runs as a manager`, {
+      what: 'manager',
+    })
   }
 }

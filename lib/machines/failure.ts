@@ -1,5 +1,7 @@
 /** The error for an app's machine that misbehaves. */
+
 import { type ErrorDetail, messageOf, SkeinError } from '../base/errors.js'
+import { plainName } from '../model/machine.js'
 
 export type MachineStep = ErrorDetail['ERR_SKEIN_MACHINE_FAILED']['step']
 
@@ -12,8 +14,13 @@ export function machineFailed(
   words: string,
   { cause, code }: { readonly cause?: unknown; readonly code?: string | undefined } = {},
 ): SkeinError<'ERR_SKEIN_MACHINE_FAILED'> {
-  const detail = { machine, step, ...(code !== undefined && { code }) }
-  return new SkeinError('ERR_SKEIN_MACHINE_FAILED', `machine ${machine}: ${words}`, detail, cause === undefined ? {} : { cause })
+  const detail = { machine: plainName(machine), step, ...(code !== undefined && { code }) }
+  return new SkeinError(
+    'ERR_SKEIN_MACHINE_FAILED',
+    `machine ${plainName(machine)}: ${words}`,
+    detail,
+    cause === undefined ? {} : { cause },
+  )
 }
 
 /** The message of whatever an app threw. Never throws. */

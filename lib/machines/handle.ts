@@ -5,7 +5,8 @@ import { isSkeinError, SkeinError } from '../base/errors.js'
 import { countdown, headOf, invalidOption } from '../contract/call-options.js'
 import type { ControlCaller } from '../contract/control.js'
 import type { Codec, MachineAnswer, ReadOptions, Replicated } from '../contract/machines.js'
-import { messageBytesMax } from '../model/machine.js'
+import { machineKey, messageBytesMax } from '../model/machine.js'
+import { defaultNamespace } from '../model/namespace.js'
 import { versionOf } from './codec-version.js'
 import { machineFailed, wordsOf } from './failure.js'
 import type { OwnMachines } from './own-machines.js'
@@ -17,7 +18,9 @@ export interface HandleWorld {
   readonly caller: ControlCaller
   readonly clock: Clock
   /** Undefined for a client. */
-  readonly own?: OwnMachines
+  readonly own?: OwnMachines | undefined
+  /** The namespace that `caller` acts in, which selects this peer's copy. Default: `default`. */
+  readonly namespace?: string
 }
 
 const consistencies: readonly unknown[] = ['linearizable', 'lease', 'stale']
@@ -57,6 +60,10 @@ export function handleOf(world: HandleWorld, name: string, codec: Codec<unknown>
   }
 }
 
+export function keyOf({ namespace = defaultNamespace }: HandleWorld, name: string): string {
+  return machineKey(namespace, name)
+}
+
 export function refuseIfStopped({ caller }: HandleWorld, name: string): void {
   if (caller.stopping?.aborted)
     throw new SkeinError('ERR_SKEIN_STOPPED', `machine ${name}: this peer has stopped`, { what: 'peer' })
@@ -72,7 +79,11 @@ async function read<T>(world: HandleWorld, name: string, look: () => T, o: ReadO
   if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'read was aborted by its caller', { what: 'read' })
   refuseIfStopped(world, name)
   const left = countdown(world.clock, head)
-  const [copy, replica] = [world.own?.get(name), await world.own?.replica(head)]
+  const replica = await world.own?.replica(head)
+  // This manager's tables may lack a namespace that was just created.
+  if (world.namespace !== undefined && consistency !== 'stale' && world.own?.get(keyOf(world, name)) === undefined)
+    await replica?.confirm(left())
+  const copy = world.own?.get(keyOf(world, name))
   if (copy === undefined || replica === undefined) {
     const why = replica === undefined ? 'this process is not a manager' : 'this manager has only the codec'
     const words = `machine ${name}: read needs a manager's own copy, and ${why}; use query(message), which the machine's query method answers`
@@ -84,8 +95,9 @@ async function read<T>(world: HandleWorld, name: string, look: () => T, o: ReadO
 }
 
 /** Waits for a manager's own copy, so that its next read sees the command. That copy also has results that cannot travel. */
-async function ownResult({ own }: HandleWorld, name: string, index: number, wait: Wait): Promise<Result | undefined> {
-  const copy = own?.running(name)
+async function ownResult(world: HandleWorld, name: string, index: number, wait: Wait): Promise<Result | undefined> {
+  const { own } = world
+  const copy = own?.running(keyOf(world, name))
   if (copy === undefined) return undefined
   const deadlineMs = Math.min(wait.deadlineMs, ownCopyMs)
   if (copy.lastIndex < index) own?.hurry({ deadlineMs })

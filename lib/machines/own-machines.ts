@@ -3,12 +3,15 @@ import { setMaxListeners } from 'node:events'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
-import type { StateMachine } from '../contract/machines.js'
-import { machinesMax } from '../model/machine.js'
+import type { MachineMaker, StateMachine } from '../contract/machines.js'
+import { machinesMax, plainName, tenantOf, tenantsMachinesMax } from '../model/machine.js'
+import { defaultNamespace } from '../model/namespace.js'
 import { invalidOption } from '../model/options.js'
 import type { Store } from '../store/store.js'
+import { checkMachine, isMaker } from './check-machine.js'
 import { versionWarner } from './codec-version.js'
 import { Copy, type Source } from './copy.js'
+import { wordsOf } from './failure.js'
 import { type Wait, Waiters } from './waiters.js'
 
 export interface OwnMachinesWorld {
@@ -27,14 +30,30 @@ export interface Replica extends Pick<Source, 'refresh'> {
 
 /** The objects that managers of this process apply commands to. Two copies with one object would apply each command twice. */
 const inUse = new WeakSet<object>()
+/** The objects of dropped copies. They hold the state of a removed machine, which must not become another's initial state. */
+const spent = new WeakSet<object>()
 
+interface Entry {
+  readonly copy: Copy
+  /** By a `MachineMaker`, which can make another. */
+  readonly isMade: boolean
+  /** The ids that the namespace and the machine had when this copy first saw them. */
+  namespaceId?: string | undefined
+  machineId?: number | undefined
+  /** Set while the copy runs. */
+  ended?: AbortController | undefined
+}
+
+/** Names are of the form `machineKey`. */
 export class OwnMachines {
   readonly warnOfVersion: ReturnType<typeof versionWarner>
   readonly #world: OwnMachinesWorld
-  readonly #copies = new Map<string, Copy>()
+  readonly #entries = new Map<string, Entry>()
+  /** By plain name. */
+  readonly #makers = new Map<string, MachineMaker>()
   /** Calls that wait until a machine is named, or until a manager is attached. */
   readonly #changes: Waiters
-  #attached: (Source & Replica) | undefined
+  #attached: Replica | undefined
   #isHurrying = false
 
   constructor(world: OwnMachinesWorld) {
@@ -43,27 +62,40 @@ export class OwnMachines {
     this.#changes = new Waiters(world.clock)
   }
 
+  /** A running manager makes the copy if it has a maker for the name. */
   get(name: string): Copy | undefined {
-    return this.#copies.get(name)
+    const entry = this.#entries.get(name)
+    if (entry === undefined) return this.#make(name)
+    if (!entry.isMade || !this.#isOutlived(entry)) return entry.copy
+    this.#drop(entry)
+    return this.#make(name)
   }
 
-  /** Names a machine. Idempotent for the same object. @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_INVALID_OPTION */
-  add(name: string, machine: StateMachine<unknown, unknown>): void {
-    const known = this.#copies.get(name)
-    if (known?.machine === machine) return
-    if (known !== undefined) {
-      const words = `machine ${name}: this peer has another object under this name; pass that object, or only { codec }`
-      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'machine', name })
+  /**
+   * Names a machine. Idempotent for the same object. A tenant's object may be replaced once its machine or namespace was removed.
+   * @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_INVALID_OPTION
+   */
+  add(name: string, machine: StateMachine<unknown, unknown> | MachineMaker): void {
+    if (isMaker(machine)) {
+      this.#makers.set(name, machine)
+      return
     }
-    if (this.#copies.size >= machinesMax)
-      throw invalidOption('name', `machine ${name}: a peer names at most ${machinesMax} machines`, name)
-    const isNamed = [...this.#copies.values()].some((each) => each.machine === machine)
-    if (isNamed || (this.#attached !== undefined && inUse.has(machine))) throw sharedObject(name)
-    this.warnOfVersion(name, machine.codec)
-    const copy = new Copy(name, machine, this.#world)
-    this.#copies.set(name, copy)
-    if (this.#attached !== undefined) start(copy, this.#attached)
-    this.#changes.releaseAt(0)
+    const [known, tenant] = [this.#entries.get(name), tenantOf(name)]
+    if (known?.copy.machine === machine) return
+    if (known !== undefined && (tenant === undefined || !this.#isOutlived(known))) {
+      const words = `machine ${plainName(name)}: this peer has another object under this name; pass that object, or only { codec }`
+      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'machine', name: plainName(name) })
+    }
+    this.#refuseShared(name, machine)
+    if (known !== undefined) this.#drop(known)
+    const peers = () =>
+      [...this.#entries].filter(([key, { isMade }]) => !isMade && (tenantOf(key) === undefined) === (tenant === undefined))
+    const limit = tenant === undefined ? machinesMax : tenantsMachinesMax
+    if (tenant !== undefined && peers().length >= limit)
+      for (const [, entry] of peers()) if (this.#isOutlived(entry)) this.#drop(entry)
+    if (peers().length >= limit)
+      throw invalidOption('name', `machine ${plainName(name)}: a peer names at most ${limit} machines`, plainName(name))
+    this.#enter(name, machine, { isMade: false })
   }
 
   /**
@@ -71,24 +103,109 @@ export class OwnMachines {
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if another peer of this process runs one of the objects
    */
   attach(replica: Replica): () => void {
-    for (const { name, machine } of this.#copies.values()) if (inUse.has(machine)) throw sharedObject(name)
-    const ended = new AbortController()
-    const { store } = replica
-    const attached = { ...replica, view: () => store.view(), ended: ended.signal }
-    setMaxListeners(0, ended.signal)
-    this.#attached = attached
-    for (const copy of this.#copies.values()) start(copy, attached)
-    const unwatch = store.onWrite(['machine'], () => {
-      for (const copy of this.#copies.values()) copy.wake()
-    })
+    for (const { copy } of this.#entries.values()) if (inUse.has(copy.machine)) throw sharedObject(copy.name)
+    this.#attached = replica
+    for (const entry of this.#entries.values()) this.#start(entry, replica)
+    const unwatch = [this.#wakeWritten(replica.store), replica.store.onWrite(['namespace'], () => this.#dropOutlived())]
     this.#changes.releaseAt(0)
     return () => {
-      if (ended.signal.aborted) return
-      unwatch()
+      if (this.#attached !== replica) return
+      for (const each of unwatch) each()
       this.#attached = undefined
-      ended.abort()
+      for (const entry of this.#entries.values()) entry.isMade ? this.#drop(entry) : entry.ended?.abort()
       this.stop()
     }
+  }
+
+  /** Wakes only the copies whose records were written, so that a command costs the same beside a thousand other machines. */
+  #wakeWritten(store: Replica['store']): () => void {
+    const written = new Set<string>()
+    let observed: { readonly machines: unknown; readonly end: () => void } | undefined
+    const wake = (): void => {
+      const { machines } = store.view()
+      // A snapshot replaces the tables.
+      if (observed?.machines !== machines) {
+        observed?.end()
+        observed = { machines, end: machines.observe((name) => written.add(name)) }
+        for (const name of [...this.#entries.keys(), ...Array.from(machines.all(), (each) => each.name)]) written.add(name)
+      }
+      for (const name of written) {
+        const entry = this.#entries.get(name)
+        if (entry !== undefined && this.#isOutlived(entry) && entry.isMade) this.#drop(entry)
+        const copy = machines.get(name) === undefined ? this.#entries.get(name)?.copy : this.get(name)
+        copy?.wake()
+      }
+      written.clear()
+    }
+    wake()
+    const unwatch = store.onWrite(['machine'], wake)
+    return () => {
+      unwatch()
+      observed?.end()
+    }
+  }
+
+  #dropOutlived(): void {
+    for (const entry of this.#entries.values()) if (this.#isOutlived(entry) && entry.isMade) this.#drop(entry)
+  }
+
+  /** True if the copy has seen a machine or a namespace that was removed since. Also notes the ids that it sees first. */
+  #isOutlived(entry: Entry): boolean {
+    const [view, { name }] = [this.#attached?.store.view(), entry.copy]
+    if (view === undefined) return false
+    const [namespaceId, machineId] = [view.namespace(tenantOf(name) ?? defaultNamespace)?.id, view.machines.get(name)?.id]
+    entry.namespaceId ??= namespaceId
+    entry.machineId ??= machineId
+    return entry.namespaceId !== namespaceId || entry.machineId !== machineId
+  }
+
+  /** Never throws, because the store's listeners call it. */
+  #make(name: string): Copy | undefined {
+    const [make, tenant, view] = [this.#makers.get(plainName(name)), tenantOf(name), this.#attached?.store.view()]
+    if (make === undefined || view === undefined || (tenant !== undefined && view.namespace(tenant) === undefined))
+      return undefined
+    try {
+      const made = make(tenant ?? defaultNamespace)
+      if (made === undefined) return undefined
+      const machine = checkMachine(`machines.${plainName(name)}`, made)
+      this.#refuseShared(name, machine)
+      return this.#enter(name, machine, { isMade: true })
+    } catch (error) {
+      this.#world.logger.error({ machine: name }, `machine ${name}: its function gave no usable object: ${wordsOf(error)}`)
+      return undefined
+    }
+  }
+
+  #refuseShared(name: string, machine: StateMachine<unknown, unknown>): void {
+    const isTaken =
+      this.#attached === undefined ? [...this.#entries.values()].some(({ copy }) => copy.machine === machine) : inUse.has(machine)
+    if (isTaken || spent.has(machine)) throw sharedObject(name)
+  }
+
+  #enter(name: string, machine: StateMachine<unknown, unknown>, { isMade }: Pick<Entry, 'isMade'>): Copy {
+    this.warnOfVersion(plainName(name), machine.codec)
+    const entry = { copy: new Copy(name, machine, this.#world), isMade }
+    this.#entries.set(name, entry)
+    if (this.#attached !== undefined) this.#start(entry, this.#attached)
+    if (!isMade) this.#changes.releaseAt(0)
+    return entry.copy
+  }
+
+  #start(entry: Entry, replica: Replica): void {
+    const { machine } = entry.copy
+    entry.ended = new AbortController()
+    const { signal: ended } = entry.ended
+    setMaxListeners(0, ended)
+    inUse.add(machine)
+    ended.addEventListener('abort', () => inUse.delete(machine), { once: true })
+    this.#isOutlived(entry)
+    entry.copy.follow({ ...replica, view: () => replica.store.view(), ended })
+  }
+
+  #drop({ copy, ended }: Entry): void {
+    this.#entries.delete(copy.name)
+    spent.add(copy.machine)
+    ended?.abort()
   }
 
   /** Called after a promotion or demotion. */
@@ -113,7 +230,7 @@ export class OwnMachines {
 
   /** Undefined on a worker too. */
   running(name: string): Copy | undefined {
-    return this.#attached && this.#copies.get(name)
+    return this.#attached && this.get(name)
   }
 
   /** The running manager. Waits during a promotion, and returns undefined on a worker. */
@@ -124,8 +241,8 @@ export class OwnMachines {
 
   /** Returns undefined if the app does not name the machine in time. */
   async named(name: string, wait: Wait): Promise<Copy | undefined> {
-    await this.#until(() => this.#copies.has(name), wait)
-    return this.#copies.get(name)
+    await this.#until(() => this.get(name) !== undefined, wait)
+    return this.get(name)
   }
 
   /** Resolves when the condition holds or the deadline has passed. @throws {SkeinError} ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED */
@@ -149,13 +266,7 @@ export class OwnMachines {
 /** Ends a wait. Callers never see this error. */
 const late = new SkeinError('ERR_SKEIN_TIMEOUT', 'the wait is over', { what: 'machine', timeoutMs: 0 })
 
-function start(copy: Copy, source: Source): void {
-  inUse.add(copy.machine)
-  source.ended.addEventListener('abort', () => inUse.delete(copy.machine), { once: true })
-  copy.follow(source)
-}
-
 function sharedObject(name: string): SkeinError {
-  const words = `machine ${name}: this object already serves another name or manager; make a new object for each`
-  return invalidOption('machines', words, name)
+  const words = `machine ${plainName(name)}: this object already serves another name or manager; make a new object for each, and for each namespace`
+  return invalidOption('machines', words, plainName(name))
 }

@@ -2,12 +2,13 @@
 
 import type { Logger } from '../base/logger.js'
 import type { Call } from '../contract/call.js'
-import { headOf } from '../contract/call-options.js'
+import { headOf, invalidOption } from '../contract/call-options.js'
 import type { Replicated, Replication } from '../contract/machines.js'
 import { readParams } from '../contract/read-params.js'
+import { allNamespaces } from '../model/namespace.js'
 import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js'
 import { versionWarner } from './codec-version.js'
-import { type HandleWorld, handleOf, refuseIfStopped } from './handle.js'
+import { type HandleWorld, handleOf, keyOf, refuseIfStopped } from './handle.js'
 
 export function replicationOver(world: HandleWorld, logger: Logger): Replication {
   const { caller, own } = world
@@ -21,9 +22,11 @@ export function replicationOver(world: HandleWorld, logger: Logger): Replication
       warnOfVersion(name, codec)
       if (isWhole(machine)) {
         const whole = checkMachine(`replicate ${name}`, machine)
-        own?.add(name, whole)
+        if (world.namespace === allNamespaces)
+          throw invalidOption('namespace', `replicate ${name}: name one namespace`, allNamespaces)
+        own?.add(keyOf(world, name), whole)
       }
-      const copy = own?.running(name)
+      const copy = own?.running(keyOf(world, name))
       await copy?.at(copy.lastIndex, () => undefined, head)
       return handleOf(world, name, codec) as Replicated<C, R, Q, A>
     },

@@ -1,4 +1,5 @@
 /** The records of the key-value table, and the limits of its transactions and lifetimes. */
+import type { InNamespace } from './namespace.js'
 
 /** The most checks, and the most writes, of one transaction. Applying that many holds a manager for a few milliseconds. */
 export const transactionItemsMax = 1_000
@@ -7,7 +8,7 @@ export const transactionBytesMax = 1.25 * 1024 * 1024
 export const ttlMsMax = 365 * 24 * 3_600_000
 
 /** A replicated key with its value. */
-export interface KeyValue {
+export interface KeyValue extends InNamespace {
   readonly key: string
   readonly value: Uint8Array
   readonly version: number

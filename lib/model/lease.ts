@@ -1,7 +1,8 @@
 /** The records behind locks, singletons, leader work and schedules. See docs/concepts/internals/leases.md. */
+import { defaultNamespace, type InNamespace } from './namespace.js'
 
 /** A process keeps its lease alive by renewing it with the leader. Everything that the process claimed ends with the lease. */
-export interface Lease {
+export interface Lease extends InNamespace {
   /** Lists never show the id, because it is enough to end the lease. */
   readonly id: string
   /** A node id, or an id that a client generated for itself. */
@@ -37,7 +38,7 @@ export interface ClaimRequest {
 }
 
 /** One place in the queue for a name. */
-export interface Claim extends ClaimRequest {
+export interface Claim extends ClaimRequest, InNamespace {
   readonly node: string
   /** The index of the command that asked, which orders the queue. */
   readonly version: number
@@ -84,7 +85,7 @@ export interface Skip extends Span {
 }
 
 /** The history of a singleton, of a schedule or of leader work. The record outlives its claims. Locks have no history. */
-export interface DutyRecord {
+export interface DutyRecord extends InNamespace {
   readonly name: string
   readonly kind: ClaimKind
   /** When a holder first brought this timetable. Earlier times do not count as missed. */
@@ -102,6 +103,21 @@ export interface DutyRecord {
 /** Includes the version, so that a delayed duplicate of the request cannot revive a lease that has ended. */
 export function leaseId(nonce: string, version: number): string {
   return `${nonce}.${version}`
+}
+
+/** What the tables file a name or a ticket under. Neither has control characters, so no key of `default` looks like a tenant's. */
+export function keyIn(namespace: string | undefined, text: string): string {
+  return namespace === undefined || namespace === defaultNamespace ? text : `\x01${namespace}\x01${text}`
+}
+
+/** The key of a queue, and of a duty's record. */
+export function nameKey({ namespace, name }: InNamespace & { readonly name: string }): string {
+  return keyIn(namespace, name)
+}
+
+/** The key of a claim. */
+export function ticketKey({ namespace, ticket }: InNamespace & { readonly ticket: string }): string {
+  return keyIn(namespace, ticket)
 }
 
 /** A shorter lease would end during an ordinary garbage collection or election. */

@@ -1,6 +1,7 @@
 /** The replicated records of an app's state machines. The cluster stores only bytes; `machines/` runs the app's code on them. */
+import { defaultNamespace, type InNamespace } from './namespace.js'
 
-/** Every manager holds each machine's checkpoint and tail in memory. */
+/** In `default`. Every manager holds each machine's checkpoint and tail in memory. */
 export const machinesMax = 64
 /** An encoded command must fit in one log entry. A query and a result have the same limit. */
 export const messageBytesMax = 1024 * 1024
@@ -16,7 +17,11 @@ const dueBytesMin = 256 * 1024
 /** Leaves room for the commands that arrive while a large checkpoint is written. */
 const dueBytesMax = tailBytesMax / 4
 
-export interface Machine {
+/** For all tenants together. */
+export const tenantsMachinesMax = 1_024
+
+export interface Machine extends InNamespace {
+  /** See `machineKey`. */
   readonly name: string
   /** The log index that created the record. A machine that is removed and created again has a new id. */
   readonly id: number
@@ -70,6 +75,26 @@ export const machineNameWords = 'expected 1 to 63 letters, digits, dots, dashes 
 
 export function isMachineName(name: unknown): name is string {
   return typeof name === 'string' && /^[a-zA-Z0-9][\w.-]{0,62}$/.test(name)
+}
+
+/** The name by which managers know a machine: `shop/ledger`, or in `default` the plain name, which has no slash. */
+export function machineKey(namespace: string, name: string): string {
+  return namespace === defaultNamespace ? name : `${namespace}/${name}`
+}
+
+/** The name that the app uses, and that errors show. */
+export function plainName(key: string): string {
+  return key.slice(key.indexOf('/') + 1)
+}
+
+/** Undefined in `default`. */
+export function tenantOf(key: string): string | undefined {
+  return key.includes('/') ? key.slice(0, key.indexOf('/')) : undefined
+}
+
+/** What counts against the quota. A pending checkpoint does not, because it replaces both parts. */
+export function storedBytes({ checkpoint, tailBytes }: Machine): number {
+  return (checkpoint?.sizeBytes ?? 0) + tailBytes
 }
 
 /** True once the tail has outgrown the checkpoint. Checkpoints then add at most as many bytes to the log as the commands do. */

@@ -1,5 +1,6 @@
 /** A namespace holds one team's objects. Records of `default` name no namespace, so they keep the bytes of earlier releases. */
 
+import { SkeinError } from '../base/errors.js'
 import type { NamespaceSettings } from './namespace-settings.js'
 import { check, text } from './validate.js'
 
@@ -42,6 +43,14 @@ export function inNamespace(namespace: string | undefined): InNamespace | undefi
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkNamespaceName(value: unknown, path = 'name'): string {
   return check(nameSchema, value, path)
+}
+
+/** Tells a namespace from a later one of the same name. */
+export type NamespaceRef = Pick<Namespace, 'id' | 'name'>
+
+/** Ends a watch or a subscription, which never follows a later namespace of the same name. */
+export function namespaceRemoved(name: string): SkeinError<'ERR_SKEIN_NOT_FOUND'> {
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', `namespace ${name} was removed`, { kind: 'namespace', ref: name })
 }
 
 /** What one call may see. Names are always looked up in `namespace`. */

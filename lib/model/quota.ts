@@ -38,6 +38,22 @@ export interface Quota {
   readonly blobBytes?: number
   /** Names in the built-in registry. */
   readonly images?: number
+  /** Keys of the key-value store. */
+  readonly keys?: number
+  /** Those keys with their values. */
+  readonly keyBytes?: number
+  /** A process has one lease for each `leaseMs` that it uses. */
+  readonly leases?: number
+  /** Held and waiting locks, singletons and schedules, counted once for each process. */
+  readonly locks?: number
+  /** Names of singletons and schedules. The history of unused names fills the rest. */
+  readonly duties?: number
+  /** State machines. */
+  readonly machines?: number
+  /** The checkpoints of all state machines, with the commands since. */
+  readonly machineBytes?: number
+  /** The leader's backlog of recent messages, counting 512 bytes more for each. The oldest make room. */
+  readonly topicBytes?: number
 }
 
 export type QuotaName = keyof Quota

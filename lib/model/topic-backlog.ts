@@ -4,6 +4,13 @@ interface Sized {
   readonly data: Uint8Array
 }
 
+/** About what a message costs besides its data: its topic, its sender and its entry. */
+const messageBytes = 512
+
+export function heldBytesOf({ data }: Sized): number {
+  return data.length + messageBytes
+}
+
 /** A queue of messages within `backlogMax`. Messages are numbered from 1. Pure. */
 export class Backlog<Item extends Sized> {
   readonly #items = new Map<number, Item>()
@@ -17,6 +24,16 @@ export class Backlog<Item extends Sized> {
   /** Messages up to this number have left the queue. */
   get gone(): number {
     return this.#newest - this.#items.size
+  }
+
+  /** An estimate of the memory that the messages take. */
+  get heldBytes(): number {
+    return this.#bytes + this.#items.size * messageBytes
+  }
+
+  /** Drops the oldest messages until `heldBytes` is within the limit. */
+  trim(bytesMax: number): void {
+    while (this.heldBytes > bytesMax) this.shift()
   }
 
   hasRoomFor({ data }: Sized): boolean {

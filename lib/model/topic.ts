@@ -1,4 +1,5 @@
 /** The messages of topics, and their limits. */
+import type { NamespaceRef } from './namespace.js'
 
 export const messageBytesMax = 64 * 1024
 
@@ -14,10 +15,13 @@ export const topicsMax = 1_000
 /** The limits on the leader's recent messages, on a sender's unsent messages and on a subscription's unread messages. */
 export const backlogMax = { messages: 10_000, bytes: 16 * 1024 * 1024 } as const
 
+/** The limit on the leader's recent messages of all tenants together. Beyond twice as much, the largest backlogs shrink. */
+export const tenantsBacklogBytesMax = 64 * 1024 * 1024
+
 /** The leader answers a waiting poll after this time at the latest. */
 export const pollMs = 20_000
 
-/** Each leader numbers its messages from 1. */
+/** Each leader numbers the messages of a namespace from 1. */
 export interface TopicPosition {
   readonly term: number
   readonly index: number
@@ -43,4 +47,6 @@ export interface TopicPage {
   readonly newest: number
   /** Messages before this page may have been lost. */
   readonly hasGap: boolean
+  /** Absent in `default`. */
+  readonly namespace?: NamespaceRef
 }

@@ -90,7 +90,7 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
       name,
       backup: { cluster, created, release },
       services: count(whole.services()),
-      keys: count(whole.keys('')),
+      keys: count(whole.keys('')) + whole.keyUse.keys.ofTenants,
       secrets: count(whole.secrets()),
       configs: count(whole.configs()),
       nodes: [...whole.nodes()].flatMap((node) => (node.id === founder.node.id ? [] : [node.name])).sort(),

@@ -6,7 +6,7 @@ import { makeId } from '../base/ids.js'
 import type { Logger } from '../base/logger.js'
 import { guarded, isLogger, loggerWords, stderrLogger } from '../base/loggers.js'
 import type { Random } from '../base/random.js'
-import type { StateMachine } from '../contract/machines.js'
+import type { MachineMaker, StateMachine } from '../contract/machines.js'
 import type { RuntimeDriver } from '../drivers/driver.js'
 import { inlineDriver } from '../drivers/inline/inline-driver.js'
 import { processDriver } from '../drivers/process/process-driver.js'
@@ -72,8 +72,11 @@ export interface PeerOptions {
   readonly managers?: number
   /** Default: the process driver, and inline with no functions. */
   readonly drivers?: readonly RuntimeDriver[]
-  /** The app's state machines by name. Give them to every peer that is or may become a manager. See docs/guides/state-machines.md. */
-  readonly machines?: Readonly<Record<string, StateMachine<unknown, unknown>>>
+  /**
+   * The app's state machines by name. Give them to every peer that is or may become a manager. An object serves `default`, and a
+   * function makes one for each namespace. See docs/guides/state-machines.md.
+   */
+  readonly machines?: Readonly<Record<string, StateMachine<unknown, unknown> | MachineMaker>>
   /** Makes `tasks: 'keep'` the default of every stop, also by `signal` or after a failure. Has no effect without `dir`. */
   readonly keepTasks?: boolean
   /** Default: warnings and errors go to stderr, at most ten lines in ten seconds, and everything to `DEBUG=skein:*`. */
@@ -112,7 +115,7 @@ export interface ResolvedPeerOptions {
   readonly isAvailabilityGiven: boolean
   readonly votersWanted: number | undefined
   readonly drivers: readonly RuntimeDriver[]
-  readonly machines: ReadonlyMap<string, StateMachine<unknown, unknown>>
+  readonly machines: ReadonlyMap<string, StateMachine<unknown, unknown> | MachineMaker>
   readonly keepTasks: boolean
   readonly dashboard: PeerOptions['dashboard']
   readonly monitoring: PeerOptions['monitoring']

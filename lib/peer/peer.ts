@@ -138,7 +138,7 @@ class RunningPeer implements Peer {
       isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), network.triage ?? tcpTriage(clock)),
     }
     this.#coordinator = new Coordinator(holder)
-    this.#namespaces = new NamespaceApis(holder)
+    this.#namespaces = new NamespaceApis({ ...holder, machines: this.#state.machines })
     this.#api = clusterOver(caller, this.#state.clock, (head) => this.#coordinator.processLease(head), options.logger)
     this.#replication = replicationOver({ caller, clock, own: this.#state.machines }, options.logger)
     this.#nodesAsSelf = clusterOver(
@@ -415,7 +415,8 @@ class RunningPeer implements Peer {
     startupWatch.watch(this.#state.thePool())
     this.#state.startupWatch = startupWatch
     this.#state.thePool().observe((event) => {
-      if (event.type === 'down' && managers().some(({ node }) => node === event.node)) this.#coordinator.managerLost()
+      if (event.type === 'down' && managers().some(({ node }) => node === event.node))
+        this.#coordinator.managerLost(this.#namespaces.coordinators())
     })
     void startupWatch.over.then((error) => (this.#state.usableSinceMs === undefined ? undefined : this.#fail(error)))
     // If a handler throws unexpectedly the link pool stops, and the peer has to stop with it.

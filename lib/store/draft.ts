@@ -80,15 +80,22 @@ export class Draft {
   changes(): readonly Change[] {
     const changes: Change[] = []
     for (const was of this.#was) {
-      if (!kinds[was.kind].isWatched) continue
-      const change = changeOf(was, this.tables.read(was), this.version, this.atMs)
+      const { watchedAs } = kinds[was.kind]
+      if (watchedAs === undefined) continue
+      const change = changeOf(watchedAs, was, this.tables.read(was), this.version, this.atMs)
       if (change !== undefined) changes.push(change)
     }
     return changes
   }
 }
 
-function changeOf({ kind, record: was }: Row, { record: object }: Row, version: number, atMs: number): Change | undefined {
+function changeOf(
+  kind: string,
+  { record: was }: Row,
+  { record: object }: Row,
+  version: number,
+  atMs: number,
+): Change | undefined {
   if (was === object) return undefined
   // Both records have this kind, but TypeScript cannot infer that from the union.
   if (object !== undefined) return { type: 'set', kind, version, atMs, object, was } as Change

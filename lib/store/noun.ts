@@ -23,6 +23,8 @@ export interface KindOfRow<Key, Item, IsWatched = boolean> {
   readonly backup: NoInfer<BackupRule<Key, Item>> | 'dropped'
   /** Watchers of the store receive each change. */
   readonly isWatched?: IsWatched
+  /** Watchers receive each change as one of this other kind, which has the same records. */
+  readonly watchedAs?: string
   /** The records are very many and hold no nested objects, so freezing them needs no search. */
   readonly isFlat?: true
   /** Derives events from a change. All replicas must derive the same events: other rules or words need a new level. */

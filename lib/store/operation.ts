@@ -2,7 +2,7 @@
 import { object, type Read, type Reader, tagged } from '../wire/decode.js'
 import type { Draft } from './draft.js'
 
-type Shape = Readonly<Record<string, Reader<unknown>>>
+export type Shape = Readonly<Record<string, Reader<unknown>>>
 
 /** The value that a shape of readers decodes. */
 export type FieldsOf<S extends Shape> = Read<ReturnType<typeof object<S>>>
@@ -13,7 +13,7 @@ export interface Need {
   readonly level: number
 }
 
-interface Traits {
+export interface Traits {
   /** The first level at which every manager knows the operation. A new operation writes down the current `releaseLevel`. */
   readonly level: number
   /** The operation is frequent and makes no event, so its commands do not name the requester. */

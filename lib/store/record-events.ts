@@ -12,6 +12,7 @@ export function recordEvents(draft: Draft, command: StoreCommand): void {
   if (levelOf(tables.cluster) < 3) return
   for (const op of command.ops) if (op.op === 'events.add') for (const facts of op.events) add(draft, command, facts)
   for (const was of draft.previous) {
+    if (was.kind === 'namespace' && tables.namespace(was.key) === undefined) forgetEvents(draft, was.key)
     const { events } = kinds[was.kind]
     if (events === undefined) continue
     const now = tables.read(was).record
@@ -20,11 +21,17 @@ export function recordEvents(draft: Draft, command: StoreCommand): void {
   }
 }
 
+/** Not part of the operation, because events cannot be put back in their order if the command is refused. */
+function forgetEvents({ tables }: Draft, namespace: string): void {
+  for (const { id } of tables.events.valuesIn(namespace)) tables.write({ kind: 'event', key: String(id), record: undefined })
+}
+
 function add(
   { tables }: Draft,
   { who = '', atMs }: StoreCommand,
   { kind, action, name, detail, lines, namespace }: EventFacts,
 ): void {
+  if (namespace !== undefined && tables.namespace(namespace) === undefined) return
   const [id, by] = [tables.events.newest + 1, tables.node(who)?.name ?? who]
   // The command can no longer be refused, so the write needs no undo.
   tables.write({

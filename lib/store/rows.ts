@@ -18,9 +18,10 @@ export type RowKind = Row['kind']
 export type RowRef = Pick<Row, 'kind' | 'key'>
 
 /** A declaration as generic code sees it. A row's record always matches its kind, but TypeScript cannot infer that from the union. */
-export interface AnyKind extends Omit<KindOfRow<Row['key'], unknown>, 'isWatched' | 'isFlat' | 'events'> {
+export interface AnyKind extends Omit<KindOfRow<Row['key'], unknown>, 'isWatched' | 'watchedAs' | 'isFlat' | 'events'> {
   readonly kind: RowKind
-  readonly isWatched: boolean
+  /** Undefined if the kind is not watched. */
+  readonly watchedAs: string | undefined
   readonly isFlat: boolean
   readonly events: KindOfRow<Row['key'], unknown>['events']
 }
@@ -28,13 +29,13 @@ export interface AnyKind extends Omit<KindOfRow<Row['key'], unknown>, 'isWatched
 /** In the order of a snapshot. All entries have the same properties, which keeps reading them quick. */
 export const kindsInOrder: readonly AnyKind[] = Object.values(nouns)
   .flatMap(({ kinds }) => Object.entries(kinds) as [RowKind, KindOfRow<Row['key'], unknown>][])
-  .map(([kind, { code, key, form, backup, isWatched = false, isFlat = false, events }]) => ({
+  .map(([kind, { code, key, form, backup, isWatched = false, watchedAs, isFlat = false, events }]) => ({
     kind,
     code,
     key,
     form,
     backup,
-    isWatched,
+    watchedAs: isWatched ? kind : watchedAs,
     isFlat,
     events,
   }))

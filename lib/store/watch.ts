@@ -5,8 +5,11 @@ import type { Clock } from '../base/clock.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { Rounds } from '../base/rounds.js'
 import { type Sight, sees } from '../model/namespace.js'
+import { defaultNetwork } from '../model/network.js'
+import { ChangeWindows, commonWindow, heldBytesMax, valueBytes, windowOf } from './change-windows.js'
 import type { Change, ChangeKind, StoreChange } from './changes.js'
 
+export { heldBytesMax, retainedMax } from './change-windows.js'
 export type { StoreChange } from './changes.js'
 
 export interface WatchOptions {
@@ -14,7 +17,7 @@ export interface WatchOptions {
   readonly kinds?: readonly ChangeKind[]
   /** Leaves out the changes of keys that do not start with this text. */
   readonly prefix?: string | undefined
-  /** Leaves out the objects of namespaces that are not seen. Nodes belong to no namespace. */
+  /** Leaves out the objects of namespaces that are not seen. Nodes belong to no namespace. The watch ends with its namespace. */
   readonly sight?: Sight
   /** Start after this version, taken from a list or from the last change received. Default: the current version. */
   readonly since?: number
@@ -23,10 +26,6 @@ export interface WatchOptions {
 
 /** Changes one watcher may fall behind before it must list again. */
 export const queuedMax = 10_000
-/** The number of changes retained for watchers that resume. */
-export const retainedMax = 10_000
-/** The limit on value bytes in each watcher's queue and in the retained changes. A single value can be 1 MiB. */
-export const heldBytesMax = 16 * 1024 * 1024
 /** The interval between keep-alive marks. */
 export const markEveryMs = 10_000
 
@@ -34,16 +33,15 @@ export class Watchers {
   readonly #marks: Rounds
   /** Maps each watcher to the function that stops its marks and removes its abort listener. */
   readonly #watchers = new Map<Watcher, () => void>()
-  #retained: Change[] = []
-  #retainedBytes = 0
-  /** Changes up to this version are no longer retained. */
-  #forgotten: number
+  /** The watchers of each window. Those of all windows are under `undefined`. */
+  readonly #audiences = new Map<string | undefined, Set<Watcher>>()
+  #retained: ChangeWindows
   #version: number
   #closed = false
 
   constructor(clock: Clock, version: number) {
     this.#marks = new Rounds(clock, markEveryMs)
-    this.#forgotten = version
+    this.#retained = new ChangeWindows(version)
     this.#version = version
   }
 
@@ -55,32 +53,25 @@ export class Watchers {
   /** `unpublished` must hold all changes of each command in it, in the same order on every replica. */
   publish(unpublished: readonly Change[], version: number): void {
     this.#version = version
-    const changes = withPlaces(unpublished)
-    for (const change of changes) {
-      this.#retained.push(change)
-      this.#retainedBytes += valueBytes(change)
+    const everywhere = this.#audiences.get(undefined)
+    for (const change of withPlaces(unpublished)) {
+      const window = windowOf(change)
+      const isOfNamespace = marksNamespace(change)
+      if (isOfNamespace && change.was === undefined) this.#retained.created(window)
+      this.#retained.add(window, change)
+      const audience = this.#audiences.get(window)
+      if (audience !== undefined) for (const watcher of audience) watcher.push(change)
+      if (everywhere !== undefined) for (const watcher of everywhere) watcher.push(change)
+      if (!isOfNamespace || change.type === 'set') continue
+      this.#retained.removed(window, change.version)
+      for (const watcher of audience ?? []) watcher.endAt(change.version)
     }
-    // Trim only at twice the limit, which amortises the cost of copying.
-    if (this.#retained.length > 2 * retainedMax || this.#retainedBytes > 2 * heldBytesMax) this.#forget()
-    if (changes.length === 0) return
-    for (const watcher of this.#watchers.keys()) watcher.push(changes)
-  }
-
-  /** Drops the oldest changes until the rest is within the limits. */
-  #forget(): void {
-    let cut = 0
-    for (; this.#retained.length - cut > retainedMax || this.#retainedBytes > heldBytesMax; cut++)
-      this.#retainedBytes -= valueBytes(this.#retained[cut] as Change)
-    this.#forgotten = (this.#retained[cut - 1] as Change).version
-    this.#retained = this.#retained.slice(cut)
   }
 
   /** Called after a snapshot has replaced the tables. Every watcher must resync. */
   reset(version: number): void {
     this.#version = version
-    this.#retained = []
-    this.#retainedBytes = 0
-    this.#forgotten = version
+    this.#retained = new ChangeWindows(version)
     for (const watcher of this.#watchers.keys()) watcher.lose()
   }
 
@@ -95,20 +86,27 @@ export class Watchers {
   }
 
   async *#follow(watcher: Watcher, since: number, signal: AbortSignal | undefined): AsyncGenerator<StoreChange, void, void> {
-    if (since < this.#forgotten) watcher.lose()
-    else watcher.push(this.#retained)
+    const missed = this.#retained.after(since, watcher.windows)
+    if (missed === undefined) watcher.lose()
+    else for (const change of missed) watcher.push(change)
+    const windows = watcher.windows ?? [undefined]
+    for (const window of windows) this.#audiences.set(window, (this.#audiences.get(window) ?? new Set()).add(watcher))
     const stopMarks = this.#marks.add(() => watcher.owe(this.#version))
     // Release on abort too. A reader that abandons the iterator between two changes never reaches the `finally` block.
     const release = (): void => {
       signal?.removeEventListener('abort', release)
       stopMarks()
       this.#watchers.delete(watcher)
+      for (const window of windows) {
+        const audience = this.#audiences.get(window)
+        if (audience?.delete(watcher) && audience.size === 0) this.#audiences.delete(window)
+      }
       watcher.wake()
     }
     this.#watchers.set(watcher, release)
     signal?.addEventListener('abort', release)
     try {
-      while (!this.#closed && signal?.aborted !== true) {
+      while (!this.#closed && signal?.aborted !== true && !watcher.isOver) {
         const next = watcher.take(this.#version)
         if (next === undefined) await watcher.woken()
         else yield next
@@ -121,6 +119,8 @@ export class Watchers {
 
 /** One reader's state: its queued changes, whether it has missed changes, and whether a mark is due. */
 class Watcher {
+  /** Undefined for all windows. */
+  readonly windows: readonly string[] | undefined
   readonly #kinds: ReadonlySet<ChangeKind> | undefined
   readonly #prefix: string
   readonly #sight: Sight | undefined
@@ -130,6 +130,7 @@ class Watcher {
   #queuedBytes = 0
   #lost = false
   #owed = true
+  #isEnding = false
   #waiting: Deferred<void> | undefined
 
   constructor(kinds: readonly ChangeKind[] | undefined, prefix: string, sight: Sight | undefined, since: number) {
@@ -137,24 +138,34 @@ class Watcher {
     this.#prefix = prefix
     this.#kinds = kinds && new Set(kinds)
     this.#since = since
+    const wantsCommon = kinds?.some((kind) => kind === 'node' || kind === 'cluster') ?? true
+    if (sight !== undefined && sight.seesAll === undefined && sight.node === undefined)
+      this.windows = wantsCommon ? [sight.namespace, commonWindow] : [sight.namespace]
   }
 
-  push(changes: readonly Change[]): void {
+  push(change: Change): void {
     // Queue nothing after an overflow. The reader lists all objects again when it receives the resync.
-    for (const change of changes) {
-      if (this.#lost) return
-      if (change.version <= this.#since || this.#kinds?.has(change.kind) === false) continue
-      if (!this.#wants(change)) continue
-      this.#queuedBytes += valueBytes(change)
-      if (this.#queuedBytes > heldBytesMax || !this.#queue.push(change)) this.lose()
-      this.wake()
-    }
+    if (this.#lost || this.#isEnding) return
+    if (change.version <= this.#since || this.#kinds?.has(change.kind) === false || !this.#wants(change)) return
+    this.#queuedBytes += valueBytes(change)
+    if (this.#queuedBytes > heldBytesMax || !this.#queue.push(change)) this.lose()
+    this.wake()
   }
 
   #wants(change: Change): boolean {
     if (change.kind === 'node' || change.kind === 'cluster') return true
-    if (change.kind === 'kv') return (change.type === 'set' ? change.object : change.was).key.startsWith(this.#prefix)
+    if (change.kind === 'kv' && !(change.type === 'set' ? change.object : change.was).key.startsWith(this.#prefix)) return false
     return this.#sight === undefined || sees(this.#sight, change.type === 'set' ? change.object : change.was)
+  }
+
+  /** The namespace was removed. A reader that is ahead of this replica watches a namesake, and goes on. */
+  endAt(version: number): void {
+    this.#isEnding ||= version > this.#since
+    this.wake()
+  }
+
+  get isOver(): boolean {
+    return this.#isEnding && this.#queue.peek() === undefined
   }
 
   lose(): void {
@@ -230,8 +241,9 @@ function commandOf({ version }: Change): number {
   return Math.ceil(version)
 }
 
-/** The size of a key's old and new values. Other records are small and count as 0. */
-function valueBytes(change: Change): number {
-  if (change.kind !== 'kv') return 0
-  return (change.was?.value.length ?? 0) + (change.type === 'set' ? change.object.value.length : 0)
+/** A tenant's network `default` is created and removed with its namespace, whose own record reaches no watcher. */
+function marksNamespace(change: Change): boolean {
+  if (change.kind !== 'network') return false
+  const { name, namespace } = change.type === 'set' ? change.object : change.was
+  return namespace !== undefined && name === defaultNetwork.name
 }

@@ -167,7 +167,7 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
       return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>
     },
     locks: { acquire: needsPeers, tryAcquire: needsPeers, list: needsPeers },
-    duties: { list: needsPeers },
+    duties: { list: needsPeers, evict: needsPeers },
     singleton: needsPeers,
     cron: needsPeers,
   }

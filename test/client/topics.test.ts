@@ -6,19 +6,21 @@ import { topicHandlers } from '../../lib/manager/control/topics.js'
 import { backlogMax } from '../../lib/model/topic.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
 
+const inDefault = (head: object) => ({ ...head, namespace: 'default' }) as never
+
 /** The real client and relay, without a network. While `isFailing` is set, each send is retried on a new leader. */
 function open() {
   const clock = new ManualClock()
   const leader = { term: 1, over: new AbortController(), isFailing: false }
-  const verbs = topicHandlers({ clock, term: () => leader.over.signal, status: () => leader })
+  const verbs = topicHandlers({ store: undefined as never, clock, term: () => leader.over.signal, status: () => leader })
   const call: (verb: keyof typeof verbs, params: never, head: never) => Promise<unknown> = async (verb, params, head) => {
     if (verb === 'topics.send' && leader.isFailing) {
-      await verbs[verb](params, head)
+      await verbs[verb](params, inDefault(head))
       await setImmediate()
       leader.over.abort()
       Object.assign(leader, { term: leader.term + 1, over: new AbortController() })
     }
-    return await verbs[verb](params, head)
+    return await verbs[verb](params, inDefault(head))
   }
   const { broadcast, subscribe } = topicsOver({ call } as unknown as ControlCaller, clock)
   const listen = (topic: string) => {

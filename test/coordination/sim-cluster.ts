@@ -215,7 +215,7 @@ export class SimProcess {
     if (!this.#isConnected) throw linkLost
     const [{ signal: link }, ended] = [this.#link, new AbortController()]
     const unlisten = [whenAborted(link, () => ended.abort()), whenAborted(signal, () => this.#isConnected && ended.abort())]
-    for await (const grant of (this.stuckWith ?? this.#cluster.leader).keeper.follow(lease, ended.signal)) {
+    for await (const grant of (this.stuckWith ?? this.#cluster.leader).keeper.follow(lease, 'default', ended.signal)) {
       await pause(this.clock, stepMs)
       if (this.#isConnected) yield grant
     }

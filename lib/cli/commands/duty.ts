@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import type { Duty, DutyRun } from '../../contract/leases.js'
-import { type Act, addSharedOptions } from '../command.js'
+import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column } from '../print.js'
 import type { Session } from '../session.js'
@@ -9,7 +9,7 @@ import type { Session } from '../session.js'
 export function addDutyCommands(program: Command, act: Act): void {
   const duty = program.command('duty').description('leader work, singletons, schedules and locks of apps')
   const add = (usage: string, words: string): Command => addSharedOptions(duty.command(usage).description(words))
-  add('ls', 'list duties, schedules and locks with their holders').action(act(list))
+  add('ls', 'list duties, schedules and locks with their holders').addOption(allNamespacesOption()).action(act(list))
   add('runs <name>', 'list the last runs of a duty or schedule').action(act(runs))
 }
 

@@ -6,6 +6,7 @@ import { settlesWithin } from '../../base/pause.js'
 import type { ControlCaller, Params } from '../../contract/control.js'
 import type { KeyChange } from '../../contract/kv.js'
 import type { Change, KeyObject } from '../../contract/watch.js'
+import { inNamespace } from '../../model/namespace.js'
 
 type Watch = Params<'watch'>
 
@@ -59,9 +60,11 @@ async function* changesOf(
 
 function keyChangeOf(change: Change): KeyChange {
   const { version } = change
-  if (change.type === 'removed') return { type: 'removed', key: change.was.id, version }
+  if (change.type === 'removed') return { type: 'removed', key: change.was.id, version, ...inNamespace(change.was.namespace) }
   if (change.type !== 'set') return change
-  const { id: key, value, version: keyVersion }: KeyObject = change.object
+  const { id: key, value, version: keyVersion, namespace }: KeyObject = change.object
   // Release 0.1.0 sends no values, so the reader has to list them.
-  return value === undefined ? { type: 'resync', version } : { type: 'set', key, value, version, keyVersion }
+  return value === undefined
+    ? { type: 'resync', version }
+    : { type: 'set', key, value, version, keyVersion, ...inNamespace(namespace) }
 }

@@ -14,13 +14,14 @@ import type { KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyWrite, KV } from '../
 import { ttlSchema, ttlWords } from '../../contract/kv.js'
 import type { Version } from '../../contract/objects.js'
 import { readParams } from '../../contract/read-params.js'
+import type { HeldLease } from '../../coordination/held-lease.js'
 import { transactionBytesMax, transactionItemsMax } from '../../model/kv.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
 import { EphemeralKeys } from './ephemeral-keys.js'
 import { watchKeys } from './kv-watch.js'
 
 /** Resolves with the lease that ends with this peer or client. */
-export type ProcessLease = (head: CallHead) => Promise<{ readonly id: string; readonly signal: AbortSignal }>
+export type ProcessLease = (head: CallHead) => Promise<Pick<HeldLease, 'id' | 'signal' | 'writeKeys'>>
 type WireWrite = Params<'kv.transaction'>['writes'][number]
 type Page = Result<'kv.list'>
 
@@ -51,14 +52,11 @@ export function kvOver(
       const words = `no leader granted a lease for the ephemeral key within ${head.deadlineMs} ms; nothing was written`
       throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'lease', timeoutMs: head.deadlineMs })
     }
-    const { id: lease, signal: leaseEnd } = await opened
-    ephemeralKeys.willWrite(firstEphemeral.key, leaseEnd)
-    const leased = params.writes.map((write, at) => (isEphemeral(writes[at] as KeyWrite) ? { ...write, lease } : write))
-    return await caller.call(
-      'kv.transaction',
-      { ...params, writes: leased },
-      { ...head, deadlineMs: Math.max(1, endMs - clock.now()) },
-    )
+    const lease = await opened
+    ephemeralKeys.willWrite(firstEphemeral.key, lease.signal)
+    const leased = params.writes.map((write, at) => (isEphemeral(writes[at] as KeyWrite) ? { ...write, lease: lease.id } : write))
+    const rest = { ...head, deadlineMs: Math.max(1, endMs - clock.now()) }
+    return await lease.writeKeys(() => caller.call('kv.transaction', { ...params, writes: leased }, rest))
   }
   return {
     get: async (key, o) => (await call('kv.get', { key, stale: o?.stale ?? false }, headOf('kv.get', o, ['stale']))) ?? undefined,
@@ -82,7 +80,7 @@ export function kvOver(
     },
     list(prefix, o) {
       headOf('kv.list', o)
-      return keyList((after) => call('kv.list', { prefix, ...(after !== undefined && { after }) }, headOf('kv.list', o)))
+      return keyList((last) => call('kv.list', { prefix, ...(last && positionOf(last)) }, headOf('kv.list', o)))
     },
     watch(prefix, o) {
       warnings.bareNumber('kv.watch', o, 'since')
@@ -104,15 +102,19 @@ export function kvOver(
   }
 }
 
+function positionOf({ key, namespace }: KeyEntry): Omit<Params<'kv.list'>, 'prefix'> {
+  return { after: key, ...(namespace !== undefined && { afterIn: namespace }) }
+}
+
 /** The entries and the version share the first page, which is read when either is first used. */
-function keyList(read: (after: string | undefined) => Promise<Page>): KeyList {
+function keyList(read: (last: KeyEntry | undefined) => Promise<Page>): KeyList {
   let first: Promise<Page> | undefined
   const firstPage = (): Promise<Page> => {
     first ??= read(undefined)
     return first
   }
   async function* entries(): AsyncGenerator<KeyEntry> {
-    for (let page = await firstPage(); ; page = await read(page.items.at(-1)?.key)) {
+    for (let page = await firstPage(); ; page = await read(page.items.at(-1))) {
       yield* page.items
       if (!page.more) return
     }

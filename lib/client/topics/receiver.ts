@@ -5,6 +5,7 @@ import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { ControlCaller } from '../../contract/control.js'
 import type { SubscribeOptions, Subscription } from '../../contract/topics.js'
+import { namespaceRemoved } from '../../model/namespace.js'
 import { pollMs, type RelayedMessage, type TopicPage, type TopicPosition, topicsMax } from '../../model/topic.js'
 import { Mailbox } from './mailbox.js'
 
@@ -58,6 +59,7 @@ export class Receiver {
     const stop = (): void => this.#closeAll(undefined)
     this.#caller.stopping?.addEventListener('abort', stop)
     let after: TopicPosition | undefined
+    let namespaceId: string | undefined
     while (this.#byTopic.size > 0) {
       const opening = [...this.#opening]
       this.#poll = { cancel: new AbortController(), wait: opening.length === 0 }
@@ -65,6 +67,8 @@ export class Receiver {
       const params = { topics: [...this.#byTopic.keys()], wait: this.#poll.wait, ...(after && { after }) }
       try {
         const page = await this.#caller.call('topics.poll', params, { requestId: nanoid(), deadlineMs: 1.5 * pollMs, signal })
+        namespaceId ??= page.namespace?.id
+        if (page.namespace !== undefined && page.namespace.id !== namespaceId) throw namespaceRemoved(page.namespace.name)
         this.#take(page, opening)
         after = page.next
       } catch (error) {

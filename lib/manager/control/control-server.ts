@@ -156,19 +156,23 @@ export class ControlServer implements ControlCaller {
     const handler = this.#handlers[verb] as (params: Params<V>, context: CallContext) => Promise<Result<V>>
     const principal = head.principal ?? { role: 'manager', node: head.by }
     const sight = sightOf(principal, head.namespace, verb)
-    const requestId = requestIdIn(sight.namespace, head.requestId)
     const audit = this.audit.entryOfChange(verb, params, { principal, namespace: sight.namespace })
-    const context = { ...head, ...sight, principal, requestId, audit, isNamespaceNamed: head.namespace !== undefined }
-    const handle = () =>
-      this.audit.before(verb, params, context)?.then(() => handler(params, context)) ?? handler(params, context)
-    if (sight.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle()
-    return this.#handleInNamespace(verb, head, sight, handle)
+    const context = { ...head, ...sight, principal, audit, isNamespaceNamed: head.namespace !== undefined }
+    const handle = (own: CallContext) =>
+      this.audit.before(verb, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
+    if (sight.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)
+    return this.#handleInNamespace(verb, head, sight, (requestId) => handle({ ...context, requestId }))
   }
 
-  async #handleInNamespace<T>(verb: Verb, head: CallHead, { namespace }: Sight, handle: () => Promise<T>): Promise<T> {
+  async #handleInNamespace<T>(
+    verb: Verb,
+    head: CallHead,
+    { namespace }: Sight,
+    handle: (requestId: string) => Promise<T>,
+  ): Promise<T> {
     if (this.#world.store.view().namespace(namespace) === undefined) await this.#awaitNamespace(namespace)
     try {
-      return await handle()
+      return await handle(requestIdIn(this.#world.store.view(), namespace, head.requestId))
     } catch (error) {
       // The handler knows the request under another id than its caller.
       throw isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') ? unknownOutcome(verb, head.requestId, error) : error

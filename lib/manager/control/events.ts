@@ -1,21 +1,27 @@
 /** The verb that reads the cluster's history. */
 
 import type { ClusterEvent, eventVerbs } from '../../contract/events.js'
+import { homeOf } from '../../contract/principal.js'
 import type { EventKind, StoredEvent } from '../../model/event.js'
-import { sees } from '../../model/namespace.js'
 import type { View } from '../../store/view.js'
 import type { Handlers } from './handlers.js'
 
 /** A worker's key may not list these objects, so it must not learn their names from events. */
-const operatorsKinds = new Set<EventKind>(['secret', 'config', 'namespace'])
+const operatorsKinds = new Set<EventKind>(['secret', 'config'])
 
 export function eventHandlers(view: () => View): Handlers<keyof typeof eventVerbs> {
   return {
     'events.list': async ({ after, sinceMs, restrictedTo }, context) => {
       const { events } = view()
-      const isVisible = (event: StoredEvent): boolean => sees(context, event) && !(restrictedTo && operatorsKinds.has(event.kind))
-      const found = [...events.values()].filter((event) => event.id > after && event.atMs >= sinceMs && isVisible(event))
-      return { items: found.map(presentEvent), newest: events.newest }
+      // Events about namespaces belong to `default`, but only a caller that reaches all namespaces may learn their names.
+      const isHidden = ({ kind }: StoredEvent): boolean =>
+        kind === 'namespace' ? homeOf(context.principal) !== undefined : restrictedTo !== undefined && operatorsKinds.has(kind)
+      const kept = context.seesAll ? [...events.values()] : events.valuesIn(context.namespace)
+      const found = kept.filter((event) => event.id > after && event.atMs >= sinceMs && !isHidden(event))
+      const items = found.map(presentEvent)
+      const tenant = view().namespace(context.namespace)
+      if (tenant === undefined) return { items, newest: events.newest }
+      return { items, newest: kept.at(-1)?.id ?? 0, namespace: { id: tenant.id, name: tenant.name } }
     },
   }
 }

@@ -5,20 +5,31 @@ import { retryClassOf } from '../../base/retry.js'
 import { invalidOption } from '../../contract/call-options.js'
 import { type Params, type Result, unknownOutcome } from '../../contract/control.js'
 import type { kvVerbs } from '../../contract/kv.js'
+import type { KeyValue } from '../../model/kv.js'
+import { defaultNamespace, inNamespace, type Sight } from '../../model/namespace.js'
 import type { Op } from '../../store/command.js'
+import { namespacesSeen } from '../../store/nouns/namespace/queries.js'
 import type { Store } from '../../store/store.js'
+import type { View } from '../../store/view.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { ownCopy, pageOf, presentKey } from './present.js'
+import { requestIdIn } from './sight.js'
 import { submissionOf, type Writer } from './writer.js'
 
-export function kvHandlers(store: Store, { submit }: Writer): Handlers<keyof typeof kvVerbs> {
+type KeyOp = Exclude<Extract<Op, { op: `kv.${string}` }>, { op: 'kv.expire' }>
+
+export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof kvVerbs> {
+  const submit = (ops: readonly KeyOp[], context: CallContext): Promise<number> => {
+    const { namespace } = context
+    return writer.submit(namespace === defaultNamespace ? ops : ops.map((op) => ({ ...op, namespace })), context)
+  }
   return {
-    'kv.get': async ({ key }) => {
-      const found = store.view().key(key)
+    'kv.get': async ({ key }, { namespace }) => {
+      const found = store.view().key(key, namespace)
       return found === undefined ? null : presentKey(found)
     },
-    'kv.read': async ({ key }) => {
-      const { value, version: keyVersion = 'absent', expiresAtMs } = store.view().key(key) ?? {}
+    'kv.read': async ({ key }, { namespace }) => {
+      const { value, version: keyVersion = 'absent', expiresAtMs } = store.view().key(key, namespace) ?? {}
       return {
         value: value && ownCopy(value),
         version: store.view().version,
@@ -27,9 +38,12 @@ export function kvHandlers(store: Store, { submit }: Writer): Handlers<keyof typ
       }
     },
     'kv.transaction': async ({ checks, writes }, context) =>
-      await submit([...checks.map((check): Op => ({ op: 'kv.check', ...check })), ...writes.flatMap(opsOf)], context),
+      await submit([...checks.map((check): KeyOp => ({ op: 'kv.check', ...check })), ...writes.flatMap(opsOf)], context),
     'kv.increment': async (params, context) => {
-      const { result } = await store.submit([{ op: 'kv.increment', ...params }], submissionOf(context))
+      const { result } = await store.submit(
+        [{ op: 'kv.increment', ...params, ...inNamespace(context.namespace) }],
+        submissionOf(context),
+      )
       if (result !== undefined) return result
       throw invalidOption(
         'requestId',
@@ -41,20 +55,31 @@ export function kvHandlers(store: Store, { submit }: Writer): Handlers<keyof typ
     'kv.puts': async ({ puts }, context) => {
       // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
       const { signal: _, ...shared } = context
-      const submitted = puts.map(([requestId, key, value]) => submit([{ op: 'kv.put', key, value }], { ...shared, requestId }))
+      const submitted = puts.map(([id, key, value]) =>
+        submit([{ op: 'kv.put', key, value }], { ...shared, requestId: requestIdIn(store.view(), context.namespace, id) }),
+      )
       return answersOf(await Promise.allSettled(submitted), context)
     },
     'kv.delete': async ({ key, ifVersion }, context) => {
       // A put carries the condition, in the same command: all operations happen or none, and watchers hear only of the deletion.
-      const condition: readonly Op[] = ifVersion === undefined ? [] : [{ op: 'kv.put', key, value: new Uint8Array(), ifVersion }]
+      const condition: readonly KeyOp[] =
+        ifVersion === undefined ? [] : [{ op: 'kv.put', key, value: new Uint8Array(), ifVersion }]
       await submit([...condition, { op: 'kv.delete', key }], context)
       return null
     },
-    'kv.list': async ({ prefix, after }) => {
-      const { items, more } = pageOf(store.view().keys(prefix, after))
+    'kv.list': async (params, context) => {
+      const { items, more } = pageOf(keysSeen(store.view(), context, params))
       return { items: items.map(presentKey), version: store.view().version, stale: false, more }
     },
   }
+}
+
+function* keysSeen(view: View, sight: Sight, { prefix, after, afterIn }: Params<'kv.list'>): Generator<KeyValue> {
+  const first = sight.seesAll ? (afterIn ?? defaultNamespace) : sight.namespace
+  yield* view.keys(prefix, after, first)
+  const later = namespacesSeen(view, sight).slice(1)
+  for (const namespace of later)
+    if (first === defaultNamespace || namespace > first) yield* view.keys(prefix, undefined, namespace)
 }
 
 /** If one put may be retried, the whole call fails. The retry finds the outcomes of the others by their request ids. */
@@ -69,8 +94,8 @@ function answersOf(outcomes: readonly PromiseSettledResult<number>[], { requestI
   })
 }
 
-function opsOf({ key, value, ...lifetime }: Params<'kv.transaction'>['writes'][number]): readonly Op[] {
+function opsOf({ key, value, ...lifetime }: Params<'kv.transaction'>['writes'][number]): readonly KeyOp[] {
   if (value === undefined) return [{ op: 'kv.delete', key }]
-  const put: Op = { op: 'kv.put', key, value }
+  const put: KeyOp = { op: 'kv.put', key, value }
   return lifetime.ttlMs === undefined && lifetime.lease === undefined ? [put] : [put, { op: 'kv.lifetime', key, ...lifetime }]
 }

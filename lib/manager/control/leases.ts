@@ -3,10 +3,12 @@
 import { deferred } from '../../base/deferred.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { leaseVerbs } from '../../contract/leases.js'
-import { leaseId, type Run } from '../../model/lease.js'
+import { keyIn, leaseId, nameKey, type Run } from '../../model/lease.js'
+import { defaultNamespace, inNamespace } from '../../model/namespace.js'
 import { afterFairly } from '../../overlay/transport/index.js'
 import type { LeaseChange } from '../../store/nouns/lease/ops.js'
 import { leaseEnded } from '../../store/nouns/lease/ops.js'
+import { namespacesSeen } from '../../store/nouns/namespace/queries.js'
 import type { View } from '../../store/view.js'
 import { grantOf, type LeaseKeeper, type LeaseKeeperWorld } from '../leases/lease-keeper.js'
 import { presentDuties } from '../leases/present-duties.js'
@@ -28,10 +30,12 @@ const steadyMs = 60_000
 
 export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submit'>): Handlers<keyof typeof leaseVerbs> {
   const { store, clock, electionMs } = world
-  const write = (change: LeaseChange, context: CallContext) => submit([{ wallMs: clock.wallMs(), ...change }], context)
-  const runsOf = (ticket: string): readonly Run[] => {
+  const write = (change: LeaseChange, context: CallContext) =>
+    submit([{ wallMs: clock.wallMs(), ...change, ...inNamespace(context.namespace) }], context)
+  const runsOf = (ticket: string, { namespace }: CallContext): readonly Run[] => {
     const { leases } = store.view()
-    return leases.duty(leases.claim(ticket)?.name ?? '')?.runs ?? []
+    const claim = leases.claim(keyIn(namespace, ticket))
+    return (claim && leases.duty(nameKey(claim))?.runs) ?? []
   }
   return {
     'leases.open': async ({ nonce, node, epoch, ttlMs: askedMs, mayExtend }, context) => {
@@ -44,17 +48,21 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
       if (lease === undefined) throw leaseEnded()
       return { lease: lease.id, ttlMs: lease.ttlMs, wallMs: clock.wallMs() }
     },
-    'leases.renew': async ({ lease }) => ({ sent: await world.leaseKeeper().renew(lease), wallMs: clock.wallMs() }),
+    'leases.renew': async ({ lease }, { namespace }) => {
+      const sent = await world.leaseKeeper().renew(lease, namespace)
+      const isKeyless = namespace !== defaultNamespace && store.view().keyLifetimes.countOf(lease) === 0
+      return { sent, wallMs: clock.wallMs(), ...(isKeyless && { isKeyless }) }
+    },
     'leases.close': async ({ lease }, context) => {
       await write({ op: 'lease.end', lease }, context)
       return null
     },
-    lease: ({ lease }, { signal }) => world.leaseKeeper().follow(lease, signal),
+    lease: ({ lease }, { namespace, signal }) => world.leaseKeeper().follow(lease, namespace, signal),
     'claims.ask': async (request, context) => {
       await write({ op: 'claim.ask', ...request }, context).catch((error: unknown) => {
-        throw withHolder(store.view(), request.name, error)
+        throw withHolder(store.view(), keyIn(context.namespace, request.name), error)
       })
-      return grantOf(store.view().leases, request.ticket)
+      return grantOf(store.view().leases, keyIn(context.namespace, request.ticket))
     },
     'claims.drop': async ({ ticket }, context) => {
       await write({ op: 'claim.drop', ticket }, context)
@@ -62,12 +70,12 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
     },
     'runs.start': async ({ ticket, forMs }, context) => {
       await write({ op: 'run.start', ticket, forMs }, context)
-      const [run] = runsOf(ticket)
+      const [run] = runsOf(ticket, context)
       return run?.ticket === ticket && run.forMs === forMs && run.outcome === 'running' ? run.fence : null
     },
     'runs.end': async (end, context) => {
       await write({ op: 'run.end', ...end }, context)
-      return failuresInRow(runsOf(end.ticket))
+      return failuresInRow(runsOf(end.ticket, context))
     },
     'runs.skip': async (times, context) => {
       await write({ op: 'run.skip', ...times }, context)
@@ -77,11 +85,20 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
       await write({ op: 'run.succeed', ...run }, context)
       return null
     },
-    'duties.list': async ({ only }) => ({
-      items: presentDuties(store.view(), only),
-      version: store.view().version,
-      stale: false,
-    }),
+    'duties.list': async ({ only }, context) => {
+      const view = store.view()
+      const items = namespacesSeen(view, context).flatMap((namespace) => presentDuties(view, namespace, only))
+      // The whole history of all namespaces would not fit in one answer.
+      const shown = context.seesAll ? items.map((duty) => ({ ...duty, runs: duty.runs.slice(0, 1) })) : items
+      return { items: shown, version: view.version, stale: false }
+    },
+    'duties.evict': async (_, context) => {
+      if (context.namespace === defaultNamespace) throw notForDefault()
+      // One command for each lease, because a lease may have thousands of keys.
+      for (const { id } of store.view().leases.ofTenant(context.namespace))
+        await write({ op: 'lease.end', lease: id }, { ...context, requestId: `${context.requestId}.${id}` })
+      return null
+    },
   }
 }
 
@@ -97,8 +114,8 @@ async function acceptingAddress({ store, clock, dial }: LeaseWorld, node: string
 }
 
 /** The holder is added here, because the outcome that `apply` stores must be the same in every release. */
-function withHolder(view: View, name: string, error: unknown): unknown {
-  const [claim] = view.leases.queue(name)
+function withHolder(view: View, queue: string, error: unknown): unknown {
+  const [claim] = view.leases.queue(queue)
   if (claim === undefined || !isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || error.detail.what !== 'held') return error
   return new SkeinError(error.code, error.message, { ...error.detail, holder: view.node(claim.node)?.name ?? claim.node })
 }
@@ -121,4 +138,10 @@ function tooShort(ttlMs: number, electionMs: number): SkeinError {
 
 function notOwnNode(node: string): SkeinError {
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', `leases.open: only node ${node} may open its leases`, { option: 'node' })
+}
+
+function notForDefault(): SkeinError {
+  const words =
+    'duties.evict serves to empty a namespace before its removal, and default cannot be removed; name another namespace'
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is the default' })
 }

@@ -1,7 +1,8 @@
 /** The verbs of an app's state machines. */
 import type { CallHead } from '../../contract/call.js'
 import type { MachineInfo, machineVerbs } from '../../contract/machines.js'
-import type { Machine } from '../../model/machine.js'
+import { type Machine, machineKey, plainName } from '../../model/machine.js'
+import { inNamespace, type Sight } from '../../model/namespace.js'
 import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
@@ -11,18 +12,23 @@ export function machineHandlers(
   { submit, once }: Writer,
 ): Handlers<keyof typeof machineVerbs> {
   return {
-    'machines.propose': (params, context) => world.machineRouter.propose(params, headOf(context)),
-    'machines.query': (params, context) => world.machineRouter.query(params, headOf(context)),
-    'machines.list': async () => {
+    'machines.propose': (params, context) => world.machineRouter.propose(keyed(params, context), headOf(context)),
+    'machines.query': (params, context) => world.machineRouter.query(keyed(params, context), headOf(context)),
+    'machines.list': async (_, { namespace, seesAll }) => {
       const { machines, version } = world.store.view()
-      const items = [...machines.all()].map(async (machine) => {
+      const items = [...(seesAll ? machines.all() : machines.allIn(namespace))].map(async (machine) => {
         const faults = await world.machineRouter.faults(machine.name)
         return { ...present(machine), ...(faults.length > 0 && { faults }) }
       })
       return { items: await Promise.all(items), version, stale: false }
     },
-    'machines.remove': ({ name }, context) => once(context, () => submit([{ op: 'machine.remove', name }], context)),
+    'machines.remove': (params, context) =>
+      once(context, () => submit([{ op: 'machine.remove', ...keyed(params, context) }], context)),
   }
+}
+
+function keyed<Params extends { readonly name: string }>(params: Params, { namespace }: Sight): Params {
+  return { ...params, name: machineKey(namespace, params.name) }
 }
 
 /** The router's calls between managers carry only the caller's node. */
@@ -30,10 +36,11 @@ function headOf({ principal: { node }, ...head }: CallContext): CallHead {
   return node === undefined ? head : { ...head, by: node }
 }
 
-function present({ name, lastIndex, checkpoint, tailCommands, tailBytes, version, digest }: Machine): MachineInfo {
+function present({ name, namespace, lastIndex, checkpoint, tailCommands, tailBytes, version, digest }: Machine): MachineInfo {
   const checkpointBytes = checkpoint?.sizeBytes ?? 0
   return {
-    name,
+    name: plainName(name),
+    ...inNamespace(namespace),
     index: lastIndex,
     checkpointBytes,
     tailCommands,

@@ -10,7 +10,7 @@ import { checkPromotable } from '../members/quorum-guard.js'
 import { type RetireWorld, retire } from '../members/retire.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
-import { type LiveFacts, presentNode } from './present.js'
+import { type LiveFacts, presentNode, withOwnTasks } from './present.js'
 import type { Writer } from './writer.js'
 
 export interface NodeHandlersWorld extends RetireWorld, Writer {
@@ -30,7 +30,8 @@ type NodeVerb = keyof typeof nodeVerbs
 export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
   const { clock, store, facts, submit, once } = world
   const view = () => store.view()
-  const shown = (ref: string): Node => presentNode(view(), findNode(view(), ref), facts)
+  const shown = (ref: string, { principal }: CallContext): Node =>
+    withOwnTasks(presentNode(view(), findNode(view(), ref), facts), principal)
   const remove: Handlers<NodeVerb>['nodes.remove'] = async ({ ref, force }, context) =>
     await once(context, async () => {
       const record = findNode(view(), ref)
@@ -46,13 +47,13 @@ export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
       await submit([{ op: 'node.remove', id: record.id }], { ...context, deadlineMs: Math.max(1, endMs - clock.now()) })
     })
   return {
-    'nodes.list': async () => {
+    'nodes.list': async (_, { principal }) => {
       const nodes = [...view().nodes()].sort(byName)
-      const items = nodes.map((each) => presentNode(view(), each, facts))
+      const items = nodes.map((each) => withOwnTasks(presentNode(view(), each, facts), principal))
       const isLong = nodes.length > wholeLoadsMax
       return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }
     },
-    'nodes.get': async ({ ref }) => shown(ref),
+    'nodes.get': async ({ ref }, context) => shown(ref, context),
     'nodes.availability': async ({ ref, availability, holdMs }, context) => {
       const node = findNode(view(), ref)
       const { id } = node
@@ -63,20 +64,20 @@ export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
         [{ op: 'node.update', id, availability }, ...(isDrain ? drainOps(view(), node, context.principal.node, holdMs) : [])],
         context,
       )
-      return shown(id)
+      return shown(id, context)
     },
     'nodes.label': async ({ ref, labels }, context) => {
       const { id } = findNode(view(), ref)
       await submit([{ op: 'node.update', id, labels }], context)
-      return shown(id)
+      return shown(id, context)
     },
     'nodes.role': async ({ ref, role }, context) => {
       const record = findNode(view(), ref)
-      if ((record.becoming ?? record.role) === role) return shown(record.id)
+      if ((record.becoming ?? record.role) === role) return shown(record.id, context)
       if (role === 'worker') world.checkDemotable(record)
       else checkPromotable(record, levelOf(view().cluster))
       await submit([{ op: 'node.desire', id: record.id, role }], context)
-      return shown(record.id)
+      return shown(record.id, context)
     },
     'hosts.check': ({ ref }, context) => world.checkHosts(ref, context),
     'nodes.remove': remove,

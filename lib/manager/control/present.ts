@@ -1,13 +1,15 @@
 /** Replicated records as the public API shows them. Pure. */
 
+import type { KeyEntry } from '../../contract/kv.js'
 import type { Network } from '../../contract/networks.js'
 import type { Node, NodeLoad } from '../../contract/nodes.js'
+import { homeOf, type Principal } from '../../contract/principal.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import type { KeyObject } from '../../contract/watch.js'
 import { driverTroubles } from '../../model/driver-status.js'
 import type { KeyValue } from '../../model/kv.js'
-import { inNamespace } from '../../model/namespace.js'
+import { defaultNamespace, inNamespace } from '../../model/namespace.js'
 import type { Network as NetworkRecord } from '../../model/network.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
@@ -100,6 +102,15 @@ export function serviceNameOf(view: Pick<View, 'service' | 'spec'>, task: TaskRe
   return view.service(task.service)?.spec.name ?? view.spec(task.service, task.specVersion)?.name ?? task.service
 }
 
+/** A drain names a tenant's task `shop/web.1`. A caller that reaches one namespace gets only the tasks of that one. */
+export function withOwnTasks(node: Node, principal: Principal): Node {
+  const home = homeOf(principal)
+  if (node.drain === undefined || home === undefined) return node
+  const prefix = home === defaultNamespace ? '' : `${home}/`
+  const own = node.drain.stopped.filter((name) => name.slice(0, name.indexOf('/') + 1) === prefix)
+  return { ...node, drain: { ...node.drain, stopped: own.map((name) => name.slice(prefix.length)) } }
+}
+
 export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
   let cpuNanos = 0
   let memoryBytes = 0
@@ -151,8 +162,8 @@ export function presentNetwork(
   }
 }
 
-export function presentKey({ key, value, version }: KeyValue): { key: string; value: Uint8Array; version: number } {
-  return { key, value: ownCopy(value), version }
+export function presentKey({ key, value, version, namespace }: KeyValue): KeyEntry {
+  return { key, value: ownCopy(value), version, ...inNamespace(namespace) }
 }
 
 /** The order of `service ps`: by service name, then slot, then newest attempt first. */
@@ -162,9 +173,9 @@ export function bySlotNewestFirst(a: Task, b: Task): number {
 }
 
 /** Presents a key for a watch event. @param atMs the time of the change, because keys store no dates */
-export function presentKeyChange({ key, version, value }: KeyValue, atMs: number): KeyObject {
+export function presentKeyChange({ key, version, value, namespace }: KeyValue, atMs: number): KeyObject {
   const at = new Date(atMs)
-  return { id: key, version, createdAt: at, updatedAt: at, value: ownCopy(value) }
+  return { id: key, version, createdAt: at, updatedAt: at, value: ownCopy(value), ...inNamespace(namespace) }
 }
 
 /** A caller in this process gets the answer itself. Changing the stored bytes would make this manager's tables differ. */

@@ -5,6 +5,7 @@ import { methodOf } from '../../contract/authorize.js'
 import { type AnyVerb, traitsOf } from '../../contract/control.js'
 import { homeOf, type Principal } from '../../contract/principal.js'
 import { allNamespaces, defaultNamespace, type Sight } from '../../model/namespace.js'
+import type { View } from '../../store/view.js'
 
 /**
  * @param asked The namespace that the call names. Without one, it acts in the caller's own namespace or in `default`.
@@ -34,9 +35,9 @@ export function refuseForeign(principal: Principal, namespace: string, verb: Any
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: principal.role, verb: methodOf(verb) })
 }
 
-/** Callers choose their request ids. Under the same id, one namespace must not get the outcome of another's request. */
-export function requestIdIn(namespace: string, requestId: string): string {
-  return namespace === defaultNamespace
-    ? requestId
-    : createHash('sha256').update(`${namespace}/${requestId}`).digest('base64url').slice(0, 27)
+/** Callers choose their request ids. Under the same id, no namespace gets the outcome of another's request, or of a namesake's. */
+export function requestIdIn(view: Pick<View, 'namespace'>, namespace: string, requestId: string): string {
+  if (namespace === defaultNamespace) return requestId
+  const id = view.namespace(namespace)?.id
+  return createHash('sha256').update(`${namespace}/${id}/${requestId}`).digest('base64url').slice(0, 27)
 }

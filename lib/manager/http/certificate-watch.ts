@@ -2,6 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { clipped, type EventFacts } from '../../model/event.js'
+import { inNamespace } from '../../model/namespace.js'
 import type { Store } from '../../store/store.js'
 import type { Keeper } from '../keepers/leadership.js'
 import type { Judged } from './route-certificates.js'
@@ -92,6 +93,6 @@ function keyOf({ host, source, state, notAfter }: Judged): string {
 }
 
 /** The kind is `service`, because managers of earlier releases refuse an unknown kind. */
-function eventOf({ service, state, problem = '' }: Judged): EventFacts {
-  return { kind: 'service', action: `certificate-${state}`, name: service, detail: clipped(problem) }
+function eventOf({ service, namespace, state, problem = '' }: Judged): EventFacts {
+  return { kind: 'service', action: `certificate-${state}`, name: service, detail: clipped(problem), ...inNamespace(namespace) }
 }

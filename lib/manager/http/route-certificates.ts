@@ -1,5 +1,6 @@
 /** The state of each certificate that a route needs. Events, gauges and `doctor` all report it. Pure. */
 import type { RouteCertificate } from '../../contract/routes.js'
+import { inNamespace } from '../../model/namespace.js'
 import { allRoutes, pemOf } from '../../store/nouns/service/http-routes.js'
 import { type CertificateWorld, readValidity, type Validity } from './certificates.js'
 
@@ -25,7 +26,13 @@ export function judgeRouteCertificates(
     const failure = source === 'acme' ? failureOf(host) : 'its secret cannot be read'
     const validity = readValidity(pemOf(view, route, route.service.namespace, open))
     const facts = { source, validity, failure: source === 'acme' || validity === undefined ? failure : undefined } as const
-    judged.set(key, { host, service: service.spec.name, source, ...judgeCertificate(host, facts, wallMs) })
+    judged.set(key, {
+      host,
+      service: service.spec.name,
+      ...inNamespace(service.namespace),
+      source,
+      ...judgeCertificate(host, facts, wallMs),
+    })
   }
   return [...judged.values()]
 }

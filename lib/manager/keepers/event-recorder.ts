@@ -5,7 +5,7 @@ import type { Logger } from '../../base/logger.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { clipped, type EventFacts } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
-import { inNamespace } from '../../model/namespace.js'
+import { inNamespace, namespaceOf } from '../../model/namespace.js'
 import { type Task, taskId, wasDisplaced } from '../../model/task.js'
 import type { Change } from '../../store/changes.js'
 import type { Store } from '../../store/store.js'
@@ -24,6 +24,8 @@ interface EventRecorderWorld extends Pick<ControlWorld, 'agentLogs'> {
 /** The failures of one service since the last round. */
 interface Failures {
   readonly service: string
+  /** The id of the tasks' namespace, which may be removed and created again before the round. */
+  readonly namespaceId: string | undefined
   readonly first: Task[]
   more: number
 }
@@ -70,11 +72,15 @@ export class EventRecorder implements Keeper {
     if (task.observed !== 'failed' && task.observed !== 'rejected') return
     if (task.observed === was?.observed || wasDisplaced(task) || !this.#isSupported) return
     const service = serviceNameOf(this.#world.store.view(), task)
-    const failures = this.#failures.get(task.service) ?? { service, first: [], more: 0 }
+    const failures = this.#failures.get(task.service) ?? { service, namespaceId: this.#namespaceIdOf(task), first: [], more: 0 }
     if (failures.first.length < tasksPerService) failures.first.push(task)
     else failures.more++
     this.#failures.set(task.service, failures)
     this.#woken.resolve()
+  }
+
+  #namespaceIdOf(task: Task): string | undefined {
+    return this.#world.store.view().namespace(namespaceOf(task))?.id
   }
 
   get #isSupported(): boolean {
@@ -88,7 +94,9 @@ export class EventRecorder implements Keeper {
     while (await this.#until(() => this.#failures.size > 0)) {
       const round = [...this.#failures].slice(0, servicesPerRound)
       for (const [service] of round) this.#failures.delete(service)
-      await this.#add((await Promise.all(round.map(([, failures]) => this.#describe(failures)))).flat())
+      const events = await Promise.all(round.map(([, failures]) => this.#describe(failures)))
+      const isCurrent = round.map(([, { first, namespaceId }]) => this.#namespaceIdOf(first[0] as Task) === namespaceId)
+      await this.#add(events.filter((_, at) => isCurrent[at]).flat())
       await pause(clock, roundMs, this.#stopping.signal)
     }
   }

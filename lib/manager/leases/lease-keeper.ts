@@ -9,7 +9,8 @@ import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { Grant } from '../../contract/leases.js'
 import { Confirmations, type DialFinding } from '../../dispatcher/confirmations.js'
-import { deathGraceMs, type Lease } from '../../model/lease.js'
+import { deathGraceMs, type Lease, nameKey, ticketKey } from '../../model/lease.js'
+import { inNamespace, namespaceOf } from '../../model/namespace.js'
 import { settledUntil, timeToRepeat } from '../../model/schedule-history.js'
 import { leaseEnded } from '../../store/nouns/lease/ops.js'
 import type { LeaseRow, LeaseView } from '../../store/nouns/lease/tables.js'
@@ -53,7 +54,10 @@ export class LeaseKeeper implements Keeper {
   readonly name = 'leases'
   readonly #world: LeaseKeeperWorld
   readonly #tracked = new Map<string, Tracked>()
+  /** By `ticketKey`, as in a feed. */
   readonly #yielding = new Set<string>()
+  /** The namespaces whose duties are to be spread next. */
+  readonly #unspread = new Set<string>()
   readonly #stopping = new AbortController()
   readonly #dials: Confirmations
   #unobserve: (() => void) | undefined
@@ -68,8 +72,10 @@ export class LeaseKeeper implements Keeper {
   start(): void {
     this.#unobserve = this.#leases.observe((row) => queueMicrotask(() => this.#written(row)))
     // A holder may have died with the previous leader.
-    for (const lease of this.#leases.all()) this.#suspect(this.#track(lease))
-    if (this.#tracked.size > 0) this.#spreadSoon()
+    for (const lease of this.#leases.all()) {
+      this.#suspect(this.#track(lease))
+      this.#spreadSoon(namespaceOf(lease))
+    }
   }
 
   async stop(): Promise<void> {
@@ -81,23 +87,23 @@ export class LeaseKeeper implements Keeper {
   }
 
   /** Resolves to `sent` of the verb `leases.renew`. @throws {SkeinError} ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER */
-  async renew(id: string): Promise<number | null> {
-    const early = this.#renewable(id)
+  async renew(id: string, namespace: string): Promise<number | null> {
+    const early = this.#renewable(id, namespace)
     if (early !== undefined) this.#extend(early)
     // A deposed leader must not renew: its successor is already counting. The tables may also be behind until now.
     await this.#world.confirm()
     if (this.#stopping.signal.aborted) throw notLeader()
-    const tracked = this.#renewable(id)
+    const tracked = this.#renewable(id, namespace)
     if (tracked === undefined) throw leaseEnded()
     tracked.feed?.wake?.()
     return tracked.feed?.sent ?? null
   }
 
   /** Yields the lease's current grants, then each new grant. Ends with the lease or the term, or when a new stream opens. */
-  async *follow(id: string, signal: AbortSignal | undefined): AsyncGenerator<Grant> {
+  async *follow(id: string, namespace: string, signal: AbortSignal | undefined): AsyncGenerator<Grant> {
     const tracked = this.#tracked.get(id)
-    if (tracked === undefined || signal?.aborted) return
-    const feed: Feed = { sent: 0, unsent: new Set([...this.#leases.claimsOfLease(id)].map(({ ticket }) => ticket)) }
+    if (tracked === undefined || namespaceOf(tracked.lease) !== namespace || signal?.aborted) return
+    const feed: Feed = { sent: 0, unsent: new Set([...this.#leases.claimsOfLease(id)].map(ticketKey)) }
     replaceFeed(tracked, feed)
     const broke = (): void => {
       if (tracked.feed !== feed) return
@@ -137,7 +143,7 @@ export class LeaseKeeper implements Keeper {
     } else if (kind === 'claim') {
       const claim = this.#leases.claim(key)
       if (claim === undefined) this.#yielding.delete(key)
-      else if (claim.kind !== 'lock') this.#spreadSoon()
+      else if (claim.kind !== 'lock') this.#spreadSoon(namespaceOf(claim))
       this.#send(key)
     }
   }
@@ -152,10 +158,13 @@ export class LeaseKeeper implements Keeper {
     if (!wasFree) feed?.wake?.()
   }
 
-  #spreadSoon(): void {
+  #spreadSoon(namespace: string): void {
+    this.#unspread.add(namespace)
     this.#cancelSpread ??= this.#world.clock.after(spreadAfterMs, () => {
       this.#cancelSpread = undefined
-      for (const ticket of planYields(this.#leases, this.#yielding)) {
+      const tickets = [...this.#unspread].flatMap((each) => planYields(this.#leases, each, this.#yielding))
+      this.#unspread.clear()
+      for (const ticket of tickets) {
         this.#yielding.add(ticket)
         this.#send(ticket)
       }
@@ -169,9 +178,10 @@ export class LeaseKeeper implements Keeper {
     return tracked
   }
 
-  #renewable(id: string): Tracked | undefined {
+  #renewable(id: string, namespace: string): Tracked | undefined {
     const [tracked, { fenceBase = 0 }] = [this.#tracked.get(id), this.#world.store.view().counters]
-    return tracked?.isEnding === false && this.#leases.lease(id)?.fenceBase === fenceBase ? tracked : undefined
+    if (tracked === undefined || namespaceOf(tracked.lease) !== namespace) return undefined
+    return !tracked.isEnding && this.#leases.lease(id)?.fenceBase === fenceBase ? tracked : undefined
   }
 
   #extend(tracked: Tracked): void {
@@ -204,10 +214,10 @@ export class LeaseKeeper implements Keeper {
   async #end(tracked: Tracked): Promise<void> {
     if (tracked.isEnding) return
     tracked.isEnding = true
-    const [{ store, clock }, { id: lease }] = [this.#world, tracked.lease]
+    const [{ store, clock }, { id: lease, namespace }] = [this.#world, tracked.lease]
     while (this.#tracked.has(lease)) {
       try {
-        await store.submit([{ op: 'lease.end', lease, wallMs: clock.wallMs() }], { by: 'leader' })
+        await store.submit([{ op: 'lease.end', lease, wallMs: clock.wallMs(), ...inNamespace(namespace) }], { by: 'leader' })
         return
       } catch {
         // Raft is busy or has no quorum. If the term ends, the next leader takes over.
@@ -232,11 +242,11 @@ export class LeaseKeeper implements Keeper {
 }
 
 /** Null if the claim waits or is gone. */
-export function grantOf(leases: LeaseView, ticket: string): Grant | null {
-  const claim = leases.claim(ticket)
+export function grantOf(leases: LeaseView, key: string): Grant | null {
+  const claim = leases.claim(key)
   if (claim?.fence === undefined) return null
-  const grant = { ticket, fence: claim.fence, shouldYield: false }
-  const duty = claim.kind === 'schedule' ? leases.duty(claim.name) : undefined
+  const grant = { ticket: claim.ticket, fence: claim.fence, shouldYield: false }
+  const duty = claim.kind === 'schedule' ? leases.duty(nameKey(claim)) : undefined
   if (duty === undefined) return grant
   const repeatMs = timeToRepeat(duty)
   const settledMs = settledUntil(duty, claim.sinceMs)

@@ -1,19 +1,21 @@
 /** Turns claims and duty records into the list that users see. Pure. */
 import type { Claimant, Duty, DutyRun } from '../../contract/leases.js'
-import { type Claim, type DutyRecord, type Run, type Skip, skipReasons } from '../../model/lease.js'
+import { type Claim, type DutyRecord, keyIn, type Run, type Skip, skipReasons } from '../../model/lease.js'
+import { inNamespace } from '../../model/namespace.js'
 import { runsKept } from '../../store/nouns/lease/run-ops.js'
 import type { View } from '../../store/view.js'
 
-export function presentDuties(view: View, only: 'lock' | undefined): readonly Duty<number>[] {
+export function presentDuties(view: View, namespace: string, only: 'lock' | undefined): readonly Duty<number>[] {
   const { leases } = view
-  const kinds = new Map([...leases.duties(), ...leases.claims()].map(({ name, kind }) => [name, kind]))
+  const kinds = new Map([...leases.dutiesIn(namespace), ...leases.claimsIn(namespace)].map(({ name, kind }) => [name, kind]))
   const wanted = [...kinds].filter(([, kind]) => only === undefined || kind === only).sort(([a], [b]) => (a < b ? -1 : 1))
   return wanted.map(([name, kind]) => {
-    const queue = [...leases.queue(name)]
+    const queue = [...leases.queue(keyIn(namespace, name))]
     const [holder] = queue
-    const record = kind === 'lock' ? undefined : leases.duty(name)
+    const record = kind === 'lock' ? undefined : leases.duty(keyIn(namespace, name))
     return {
       name,
+      ...inNamespace(namespace),
       kind,
       ...(holder?.fence !== undefined && { holder: { ...claimant(view, holder), fence: holder.fence } }),
       waiting: queue.filter(({ fence }) => fence === undefined).map((claim) => claimant(view, claim)),

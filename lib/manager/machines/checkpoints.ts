@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Copy } from '../../machines/index.js'
-import { isCheckpointDue } from '../../model/machine.js'
+import { isCheckpointDue, plainName } from '../../model/machine.js'
 import type { MachineOp } from '../../store/nouns/machine/ops.js'
 import type { Accepted, Store, SubmitOptions } from '../../store/store.js'
 
@@ -78,7 +78,7 @@ export class Checkpoints {
     await this.#writing.get(name)
     if (!isDone() && !this.#isResting(name)) await (this.#writing.get(name) ?? this.#start(copy))
     const why = isDone() ? undefined : this.failureOf(name)
-    if (why !== undefined) throw new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: name, step: 'snapshot' })
+    if (why !== undefined) throw new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: plainName(name), step: 'snapshot' })
   }
 
   #isResting(name: string): boolean {
@@ -99,8 +99,10 @@ export class Checkpoints {
   async #open(copy: Copy): Promise<void> {
     const { store, submit } = this.#world
     const { name } = copy
-    if (store.view().machines.get(name) === undefined)
+    if (store.view().machines.get(name) === undefined) {
+      this.#failures.delete(name) // it was of a removed namesake
       await submit([{ op: 'machine.open', name, ...versionOf(copy) }], { by: 'leader' })
+    }
     await this.look(copy)
   }
 

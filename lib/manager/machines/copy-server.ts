@@ -17,8 +17,9 @@ import {
   resultOf,
   wordsOf,
 } from '../../machines/index.js'
+import { plainName, tenantOf } from '../../model/machine.js'
 import { type Accepted, refusalOf } from '../../store/index.js'
-import { refuseFullTail } from '../../store/nouns/machine/ops.js'
+import { checkRoomForCommand, refuseFullTail } from '../../store/nouns/machine/ops.js'
 import { Checkpoints, type CheckpointWorld } from './checkpoints.js'
 import { DigestWriter } from './digest-writer.js'
 import type { MachineCalls } from './requests.js'
@@ -37,6 +38,9 @@ type Proposal = MachineCalls['propose'][0]
 const namingMs = 2_000
 /** The share of a deadline that the copy uses. The rest lets its explanation reach the caller in time. */
 const deadlineShare = 0.9
+
+/** At its quota, a machine writes a checkpoint once the tail has this part of the last one's size. */
+const worthwhileTailPart = 1 / 8
 
 /** Ends an attempt on a copy that is restoring or has stopped. Callers never see this error. */
 const notReady = new SkeinError('ERR_SKEIN_PRECONDITION', 'the copy is not ready', { what: 'machine' })
@@ -78,7 +82,9 @@ export class CopyServer {
     const copy = this.#world.machines.get(name)
     if (!isLastResort && !this.#fits(proposal)) return null
     if (copy !== undefined && this.#closes(copy))
-      throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${name}: its copy is stopping; ask again`, { leader: undefined })
+      throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${plainName(name)}: its copy is stopping; ask again`, {
+        leader: undefined,
+      })
     const work = this.#propose(proposal, this.#share(head))
     if ((copy?.version ?? 0) > 0) this.#proposals.add(work)
     try {
@@ -101,7 +107,7 @@ export class CopyServer {
     const copy = await copyOf(world, name, left())
     const { machine } = copy
     if (machine.query === undefined) {
-      const words = `machine ${name}: it has no query method; add query(message) to the machine on every manager`
+      const words = `machine ${plainName(name)}: it has no query method; add query(message) to the machine on every manager`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
     }
     const decoded = decodePlain(message)
@@ -135,7 +141,7 @@ export class CopyServer {
     const [world, { name }] = [this.#world, proposal]
     const { version: index, result: id } = await append(world, this.#checkpoints, proposal, left)
     if (id === undefined || id !== world.store.view().machines.get(name)?.id) {
-      const words = `machine ${name}: this requestId belongs to a different call; use a new id`
+      const words = `machine ${plainName(name)}: this requestId belongs to a different call; use a new id`
       throw invalidOption('requestId', words, left().requestId)
     }
     const answer = await resultAt(world, this.#checkpoints, name, index, left())
@@ -170,7 +176,15 @@ async function append(
   try {
     if (store.view().outcomeOf(requestId) === undefined) await prepare(world, checkpoints, proposal, left)
   } catch (error) {
-    if (!isOneOf(error, ['ERR_SKEIN_PRECONDITION', 'ERR_SKEIN_MACHINE_FAILED', 'ERR_SKEIN_TOO_LARGE', 'ERR_SKEIN_BUSY']))
+    if (
+      !isOneOf(error, [
+        'ERR_SKEIN_PRECONDITION',
+        'ERR_SKEIN_MACHINE_FAILED',
+        'ERR_SKEIN_TOO_LARGE',
+        'ERR_SKEIN_OVER_QUOTA',
+        'ERR_SKEIN_BUSY',
+      ])
+    )
       throw error
     // A refusal means that nothing was written. An attempt under the previous leader may not have reached the tables yet.
     await world.linearizable(Math.max(left().deadlineMs, namingMs))
@@ -216,6 +230,25 @@ async function prepare(world: MachineWorld, checkpoints: Checkpoints, proposal: 
   if (writing !== undefined && refusal() !== undefined) await settlesWithin(writing, clock, left().deadlineMs / 2)
   const error = refusal()
   if (error !== undefined) throw error
+  if (tenantOf(name) !== undefined) await checkQuota(world, checkpoints, copy, data, left)
+}
+
+/** A checkpoint may free room, because it replaces the tail. It must free enough, or a full machine would write one for each command. */
+async function checkQuota(
+  { store, clock }: MachineWorld,
+  checkpoints: Checkpoints,
+  copy: Copy,
+  data: Uint8Array,
+  left: () => CallHead,
+): Promise<void> {
+  try {
+    checkRoomForCommand(store.view(), copy.name, data)
+  } catch (error) {
+    const { checkpoint, tailBytes = 0 } = store.view().machines.get(copy.name) ?? {}
+    if (tailBytes <= (checkpoint?.sizeBytes ?? 0) * worthwhileTailPart) throw error
+    await settlesWithin(checkpoints.flush(copy), clock, left().deadlineMs / 2)
+    checkRoomForCommand(store.view(), copy.name, data)
+  }
 }
 
 /** Only the last resort waits long for a `restore`, because another copy may be ready. */
@@ -229,14 +262,14 @@ async function checkReady(world: MachineWorld, copy: Copy, { isLastResort }: Pro
 }
 
 function tooNew(name: string, version: number): SkeinError {
-  const words = `machine ${name}: the command has version ${version}, and no manager has a working copy of that version; deploy the managers first`
+  const words = `machine ${plainName(name)}: the command has version ${version}, and no manager has a working copy of that version; deploy the managers first`
   return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
 }
 
 /** Throws why the copy cannot get past the tail. If it can, the caller tries again, and the leader then changes the version. */
 async function awaitVersion(world: MachineWorld, copy: Copy, head: CallHead): Promise<never> {
   await checkSound(world, copy, head, copy.lastIndex)
-  throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${copy.name}: it is changing its version; ask again`, {
+  throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${plainName(copy.name)}: it is changing its version; ask again`, {
     leader: undefined,
   })
 }
@@ -254,8 +287,8 @@ async function checkSound(world: MachineWorld, copy: Copy, head: CallHead, index
 
 /** @param why The error of the app's snapshot. Without one, the checkpoint is on its way. */
 function notOpen(name: string, why: string | undefined): SkeinError {
-  if (why !== undefined) return new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: name, step: 'snapshot' })
-  const words = `machine ${name}: its initial state is not stored yet, so the command was not written; try again, or allow a longer deadlineMs`
+  if (why !== undefined) return new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: plainName(name), step: 'snapshot' })
+  const words = `machine ${plainName(name)}: its initial state is not stored yet, so the command was not written; try again, or allow a longer deadlineMs`
   return new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'machine checkpoint' })
 }
 
@@ -285,7 +318,11 @@ async function copyOf(world: MachineWorld, name: string, head: CallHead): Promis
   const copy =
     machines.get(name) ?? (await machines.named(name, { ...head, deadlineMs: Math.min(namingMs, head.deadlineMs / 2) }))
   if (copy !== undefined) return copy
-  const words = `machine ${name}: the leader, ${world.name()}, does not have it; name it in createPeer({ machines }) of every manager. No other manager that answers has it either`
+  const remedy =
+    tenantOf(name) === undefined
+      ? 'name it in createPeer({ machines }) of every manager'
+      : "the cluster's admin can give it to this namespace, with a function in createPeer({ machines }) of every manager"
+  const words = `machine ${plainName(name)}: the leader, ${world.name()}, does not have it; ${remedy}. No other manager that answers has it either`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine' })
 }
 

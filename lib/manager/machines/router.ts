@@ -9,6 +9,7 @@ import type { CallHead } from '../../contract/call.js'
 import { countdown } from '../../contract/call-options.js'
 import type { Params, Result } from '../../contract/control.js'
 import type { CopyFault, MachineAnswer } from '../../contract/machines.js'
+import { plainName } from '../../model/machine.js'
 import type { Accepted, Store } from '../../store/index.js'
 import {
   type Candidate,
@@ -210,7 +211,7 @@ export class Router {
 
   async #awaitSwitch(name: string, switching: Promise<void>, { deadlineMs }: CallHead): Promise<void> {
     if (await settlesWithin(switching, this.#world.clock, deadlineMs * 0.9)) return await switching
-    const words = `machine ${name}: it is changing its version, and the checkpoint for that is not stored yet; try again, or allow a longer deadlineMs`
+    const words = `machine ${plainName(name)}: it is changing its version, and the checkpoint for that is not stored yet; try again, or allow a longer deadlineMs`
     // An earlier attempt may have written the command, so this is no refusal.
     throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'machine', timeoutMs: deadlineMs })
   }

@@ -58,7 +58,10 @@ export function strandedOps(view: View, tasks: readonly Task[]): readonly Op[] {
 function namesOf(view: View, tasks: readonly Task[]): readonly string[] {
   return tasks
     .slice(0, stoppedNamesMax)
-    .map(({ service, specVersion, slot }) => `${view.spec(service, specVersion)?.name}.${slot}`)
+    .map(
+      ({ namespace, service, specVersion, slot }) =>
+        `${namespace === undefined ? '' : `${namespace}/`}${view.spec(service, specVersion)?.name}.${slot}`,
+    )
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the drain would have to break the budget of a service */

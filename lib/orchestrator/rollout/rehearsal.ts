@@ -69,7 +69,7 @@ class Stage {
   }
 
   copy(row: Row): void {
-    if (row.kind !== 'kv' && row.kind !== 'request' && row.kind !== 'audit') this.#tables.write(row)
+    if (row.kind !== 'kv' && row.kind !== 'tenantKey' && row.kind !== 'request' && row.kind !== 'audit') this.#tables.write(row)
   }
 
   assumeNeedsOf({ task: { secrets = [], configs = [], networks = [] } }: ServiceSpec): void {

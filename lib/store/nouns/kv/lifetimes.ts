@@ -40,8 +40,8 @@ export class KeyLifetimes {
 }
 
 /** Sixteen digits hold any safe integer, so text order is time order. */
-function timeKey({ expiresAtMs, key }: KeyValue): string {
-  return String(expiresAtMs).padStart(16, '0') + key
+function timeKey({ expiresAtMs, namespace = '', key }: KeyValue): string {
+  return `${String(expiresAtMs).padStart(16, '0')}${namespace}/${key}`
 }
 
 /** Quoted, so that no lease id is a prefix of another. */

@@ -2,16 +2,20 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import type { KeyValue } from '../../../model/kv.js'
+import type { InNamespace } from '../../../model/namespace.js'
 import { bytes, integer, natural, optional, type Reader, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { type FieldsOf, operation } from '../../operation.js'
 import { leaseOf } from '../lease/ops.js'
+import { operationInNamespace } from '../namespace/operation.js'
+import { checkRoom } from '../namespace/room.js'
+import { keyRow } from './rows.js'
 
 /** Longest key, in bytes of UTF-8. */
 export const keyBytesMax = 512
 /** Largest value of a key. */
 export const valueBytesMax = 1024 * 1024
-/** The limit on all keys and values together. Every manager holds them in memory. */
+/** The limit on all keys and values of `default` together. Every manager holds them in memory. */
 export const allKeysBytesMax = 512 * 1024 * 1024
 /** One command deletes all keys of a lease. More keys would stall every manager for a large part of an election timeout. */
 export const ephemeralKeysMax = 20_000
@@ -22,11 +26,11 @@ const lifetime = { key: string, ttlMs: optional(natural), lease: optional(string
 
 export const kvOps = {
   /** Refuses the command unless the key has this version and this value. */
-  'kv.check': operation(
+  'kv.check': operationInNamespace(
     { level: 3, isAnonymous: true, fields: { key: string, version: optional(absentOrVersion), value: optional(bytes) } },
-    ({ tables }, { key, version, value }) => {
+    ({ tables }, { key, version, value, namespace }) => {
       refuseOver('key', Buffer.byteLength(key), keyBytesMax)
-      const found = tables.key(key)
+      const found = tables.key(key, namespace)
       if (version !== undefined) checkVersion(key, found?.version, version)
       if (value === undefined || (found !== undefined && Buffer.compare(found.value, value) === 0)) return
       throw conflict(
@@ -38,12 +42,13 @@ export const kvOps = {
     },
   ),
   /** Follows the `kv.put` of the same key. The key ends after `ttlMs` or with the lease, whichever comes first. */
-  'kv.lifetime': operation({ level: 3, isAnonymous: true, fields: lifetime }, limitKey),
+  'kv.lifetime': operationInNamespace({ level: 3, isAnonymous: true, fields: lifetime }, limitKey),
   /** The sum is the command's result. `ttlMs` applies only if the key is created. */
-  'kv.increment': operation(
+  'kv.increment': operationInNamespace(
     { level: 3, isAnonymous: true, fields: { key: string, by: integer, ttlMs: optional(natural) } },
-    (draft, { key, by, ttlMs }) => {
-      const found = draft.tables.key(key)
+    (draft, { by, ttlMs, ...place }) => {
+      const { key, namespace } = place
+      const found = draft.tables.key(key, namespace)
       // A count added to an expired key would be deleted with it a moment later.
       const was = found !== undefined && isExpired(found, draft) ? undefined : found
       const sum = (was === undefined ? 0 : counterOf(was)) + by
@@ -52,9 +57,9 @@ export const kvOps = {
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'counter' })
       }
       const value = new TextEncoder().encode(String(sum))
-      putKey(draft, { key, value })
-      if (was !== undefined) draft.write({ kind: 'kv', key, record: { ...was, value, version: draft.version } })
-      else if (ttlMs !== undefined) limitKey(draft, { key, ttlMs })
+      putKey(draft, { ...place, value })
+      if (was !== undefined) draft.write(keyRow(was, { ...was, value, version: draft.version }))
+      else if (ttlMs !== undefined) limitKey(draft, { ...place, ttlMs })
       draft.result = sum
     },
   ),
@@ -63,38 +68,43 @@ export const kvOps = {
     let left = count
     for (const record of draft.tables.keyLifetimes.expiring()) {
       if (left-- === 0 || !isExpired(record, draft)) return
-      draft.write({ kind: 'kv', key: record.key, record: undefined })
+      draft.write(keyRow(record, undefined))
     }
   }),
-  'kv.put': operation({ level: 1, isAnonymous: true, fields: put }, putKey),
+  'kv.put': operationInNamespace({ level: 1, isAnonymous: true, fields: put }, putKey),
   /** Deleting a missing key succeeds. */
-  'kv.delete': operation({ level: 1, isAnonymous: true, fields: { key: string } }, (draft, { key }) => {
-    if (draft.tables.key(key) !== undefined) draft.write({ kind: 'kv', key, record: undefined })
+  'kv.delete': operationInNamespace({ level: 1, isAnonymous: true, fields: { key: string } }, (draft, op) => {
+    if (draft.tables.key(op.key, op.namespace) !== undefined) draft.write(keyRow(op, undefined))
   }),
 }
 
-function putKey(draft: Draft, { key, value, ifVersion }: FieldsOf<typeof put>): void {
+function putKey(draft: Draft, op: FieldsOf<typeof put> & InNamespace): void {
+  const [{ key, value, ifVersion, namespace }, { tables, version }] = [op, draft]
   refuseOver('key', Buffer.byteLength(key), keyBytesMax)
   refuseOver('value', value.byteLength, valueBytesMax)
   if (key === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'key: expected at least one character, got ""', { option: 'key', got: key })
-  const was = draft.tables.key(key)
+  const was = tables.key(key, namespace)
   if (ifVersion !== undefined) checkVersion(key, was?.version, ifVersion)
   const grownBytes = value.byteLength - (was?.value.byteLength ?? -Buffer.byteLength(key))
-  if (grownBytes > 0) refuseOver('all keys together', draft.tables.keysBytes + grownBytes, allKeysBytesMax)
-  draft.write({ kind: 'kv', key, record: { key, value, version: draft.version } })
+  if (namespace !== undefined) {
+    const subject = `key ${key}`
+    if (was === undefined) checkRoom(tables, namespace, 'keys', tables.keyUse.keys, { subject, more: 1 })
+    checkRoom(tables, namespace, 'keyBytes', tables.keyUse.keyBytes, { subject, more: grownBytes })
+  } else if (grownBytes > 0) refuseOver('all keys together', tables.keysBytes + grownBytes, allKeysBytesMax)
+  draft.write(keyRow(op, namespace === undefined ? { key, value, version } : { namespace, key, value, version }))
 }
 
-function limitKey(draft: Draft, { key, ttlMs, lease }: FieldsOf<typeof lifetime>): void {
-  const was = draft.tables.key(key)
+function limitKey(draft: Draft, { key, ttlMs, lease, namespace }: FieldsOf<typeof lifetime> & InNamespace): void {
+  const was = draft.tables.key(key, namespace)
   if (was === undefined) return
-  if (lease !== undefined) checkLease(draft, key, lease)
+  if (lease !== undefined) checkLease(draft, was, lease)
   const expiry = ttlMs !== undefined && { expiresAtMs: Math.ceil(draft.atMs) + ttlMs }
-  draft.write({ kind: 'kv', key, record: { ...was, ...expiry, ...(lease !== undefined && { lease }) } })
+  draft.write(keyRow(was, { ...was, ...expiry, ...(lease !== undefined && { lease }) }))
 }
 
-function checkLease(draft: Draft, key: string, lease: string): void {
-  leaseOf(draft, lease)
+function checkLease(draft: Draft, { key, namespace }: KeyValue, lease: string): void {
+  leaseOf(draft, lease, namespace)
   const [size, limit] = [draft.tables.keyLifetimes.countOf(lease) + 1, ephemeralKeysMax]
   if (size <= limit) return
   const words = `key ${key}: at most ${limit} ephemeral keys for one peer or client; delete some, or use ttlMs`

@@ -11,7 +11,7 @@ const time = plain(number)
 const run = openFields<Run>({ ticket: text, node: text, fence: count, startedMs: time, outcome: plain(oneOf(...runOutcomes)) })
 const span = fields<Span>({ fromMs: time, toMs: time })
 
-const leaseForm = fields<Lease>({ id: text, node: text, epoch: count, address: text, ttlMs: count, fenceBase: count })
+const leaseForm = openFields<Lease>({ id: text, node: text, epoch: count, address: text, ttlMs: count, fenceBase: count })
 const claimForm = openFields<Claim>({
   ticket: text,
   lease: text,

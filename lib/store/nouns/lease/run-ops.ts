@@ -2,22 +2,25 @@
 
 import { assert } from '../../../base/assert.js'
 import { SkeinError } from '../../../base/errors.js'
-import type { Claim, DutyRecord, Run } from '../../../model/lease.js'
+import { type Claim, type DutyRecord, keyIn, nameKey, type Run } from '../../../model/lease.js'
+import { defaultNamespace, inNamespace } from '../../../model/namespace.js'
 import { mayStart, withSpan } from '../../../model/schedule-history.js'
 import { natural, number, oneOf, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { fenceOf } from '../../fences.js'
-import { operation } from '../../operation.js'
+import { operationInNamespace } from '../namespace/operation.js'
+import { quotaOf, refuseOverQuota } from '../namespace/quotas.js'
+import { checkRoom, tenantsMax } from '../namespace/room.js'
 
-/** One answer lists all duties with their runs, and must fit in a message. */
+/** In `default`. One answer lists all its duties with their runs, and must fit in a message. */
 export const dutiesMax = 1_000
 export const runsKept = 20
 
 export const runOps = {
-  'run.start': operation(
+  'run.start': operationInNamespace(
     { level: 3, fields: { wallMs: number, ticket: string, forMs: natural } },
-    (draft, { ticket, forMs, wallMs }) => {
-      const claim = draft.tables.leases.claim(ticket)
+    (draft, { ticket, forMs, wallMs, namespace }) => {
+      const claim = draft.tables.leases.claim(keyIn(namespace, ticket))
       if (claim?.kind !== 'schedule' || claim.fence === undefined) return
       const duty = dutyOf(draft, claim)
       if (!mayStart(duty, forMs)) return
@@ -25,20 +28,20 @@ export const runOps = {
       write(draft, withRun({ ...duty, started }, { ...newRun(draft, claim, wallMs), forMs }))
     },
   ),
-  'run.end': operation(
+  'run.end': operationInNamespace(
     { level: 3, fields: { wallMs: number, ticket: string, fence: natural, error: optional(string) } },
-    (draft, { ticket, fence, error, wallMs }) => {
-      const claim = draft.tables.leases.claim(ticket)
+    (draft, { ticket, fence, error, wallMs, namespace }) => {
+      const claim = draft.tables.leases.claim(keyIn(namespace, ticket))
       if (claim === undefined || claim.kind === 'lock') return
       const result: Partial<Run> = error === undefined ? { outcome: 'ok' } : { outcome: 'failed', error }
       finish(draft, claim, (run) => run.fence === fence, { ...result, endedMs: wallMs })
     },
   ),
   /** Extends the newest record if no run has started since. */
-  'run.skip': operation(
+  'run.skip': operationInNamespace(
     { level: 5, fields: { wallMs: number, ticket: string, fromMs: natural, toMs: natural, why: oneOf('busy', 'absent') } },
-    (draft, { ticket, fromMs, toMs, why, wallMs }) => {
-      const claim = draft.tables.leases.claim(ticket)
+    (draft, { ticket, fromMs, toMs, why, wallMs, namespace }) => {
+      const claim = draft.tables.leases.claim(keyIn(namespace, ticket))
       if (claim?.kind !== 'schedule' || claim.fence === undefined) return
       const duty = dutyOf(draft, claim)
       const [last, ...older] = duty.skips ?? []
@@ -50,10 +53,10 @@ export const runOps = {
     },
   ),
   /** The run returned after its claim had ended. */
-  'run.succeed': operation(
+  'run.succeed': operationInNamespace(
     { level: 5, fields: { wallMs: number, name: string, ticket: string, fence: natural } },
-    (draft, { name, ticket, fence, wallMs }) => {
-      const duty = draft.tables.leases.duty(name)
+    (draft, { name, ticket, fence, wallMs, namespace }) => {
+      const duty = draft.tables.leases.duty(keyIn(namespace, name))
       if (duty?.kind !== 'schedule') return
       const isMeant = (run: Run): boolean =>
         run.ticket === ticket && run.fence === fence && ['running', 'lost'].includes(run.outcome)
@@ -63,12 +66,13 @@ export const runOps = {
 }
 
 /** Creates the duty's record if it is missing. At the limit, the unclaimed duty that ran longest ago makes room. */
-export function reserveDuty(draft: Draft, { name, kind, sinceMs }: Claim): void {
-  const { leases } = draft.tables
-  const known = leases.duty(name)
+export function reserveDuty(draft: Draft, claim: Claim): void {
+  const [{ leases }, { name, kind, sinceMs, namespace }] = [draft.tables, claim]
+  const known = leases.duty(nameKey(claim))
+  if (namespace !== undefined && leases.isIdle(nameKey(claim))) makeRoomIn(draft, namespace, claim)
   if (known?.kind === kind) return
-  if (known === undefined && leases.count('duty') >= dutiesMax) forgetIdleDuty(draft, `${kind} ${name}`)
-  write(draft, { name, kind, sinceMs, runs: [], started: known?.started ?? [] })
+  if (namespace === undefined && known === undefined && leases.count('duty') >= dutiesMax) makeRoom(draft, `${kind} ${name}`)
+  write(draft, { name, kind, sinceMs, runs: [], started: known?.started ?? [], ...inNamespace(namespace) })
 }
 
 /** The grant starts a run, except for a schedule, whose holder starts each run separately. */
@@ -93,20 +97,32 @@ export function closeSchedules(draft: Draft): void {
   }
 }
 
-function forgetIdleDuty(draft: Draft, asker: string): void {
-  const { leases } = draft.tables
-  const lastMs = ({ runs, sinceMs }: DutyRecord): number => runs[0]?.startedMs ?? sinceMs
-  const isIdle = ({ name }: DutyRecord): boolean => {
-    const [holder] = leases.queue(name)
-    return holder === undefined
-  }
-  const [oldest] = [...leases.duties()].filter(isIdle).sort((a, b) => lastMs(a) - lastMs(b))
-  if (oldest !== undefined) {
-    draft.write({ kind: 'duty', key: oldest.name, record: undefined })
-    return
-  }
+function makeRoom(draft: Draft, asker: string): void {
+  if (forgetIdleDuty(draft, draft.tables.leases.dutiesIn(defaultNamespace))) return
   const words = `${asker}: the cluster has reached its limit of ${dutiesMax} singletons and schedules; combine some of them`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'duties', size: dutiesMax + 1, limit: dutiesMax })
+}
+
+/** The quota limits the claimed duties. History fills the rest of it, and makes room. */
+function makeRoomIn(draft: Draft, namespace: string, claim: Claim): void {
+  const { tables } = draft
+  const [isNew, growth] = [tables.leases.duty(nameKey(claim)) === undefined, { subject: `${claim.kind} ${claim.name}`, more: 1 }]
+  const records = tables.leases.counts('duty')
+  if (records.of(namespace) >= (quotaOf(tables, namespace, 'duties') ?? dutiesMax)) {
+    refuseOverQuota(tables, namespace, 'duties', growth)
+    if (isNew) forgetIdleDuty(draft, tables.leases.dutiesIn(namespace))
+  } else if (isNew && records.ofTenants >= tenantsMax.duties) {
+    const ofTenants = [...tables.leases.duties()].filter((duty) => duty.namespace !== undefined)
+    if (!forgetIdleDuty(draft, ofTenants)) checkRoom(tables, namespace, 'duties', records, growth)
+  }
+}
+
+/** Deletes the unclaimed duty that ran longest ago. False if all are claimed. */
+function forgetIdleDuty(draft: Draft, duties: Iterable<DutyRecord>): boolean {
+  const lastMs = ({ runs, sinceMs }: DutyRecord): number => runs[0]?.startedMs ?? sinceMs
+  const oldest = [...duties].sort((a, b) => lastMs(a) - lastMs(b)).find((duty) => draft.tables.leases.isIdle(nameKey(duty)))
+  if (oldest !== undefined) draft.write({ kind: 'duty', key: nameKey(oldest), record: undefined })
+  return oldest !== undefined
 }
 
 function finish(draft: Draft, claim: Claim, matches: (run: Run) => boolean, end: Partial<Run>): void {
@@ -123,12 +139,12 @@ function withRun(duty: DutyRecord, run: Run): DutyRecord {
   return { ...duty, runs: [run, ...duty.runs].slice(0, runsKept) }
 }
 
-function dutyOf(draft: Draft, { name }: Claim): DutyRecord {
-  const duty = draft.tables.leases.duty(name)
+function dutyOf(draft: Draft, claim: Claim): DutyRecord {
+  const duty = draft.tables.leases.duty(nameKey(claim))
   assert(duty !== undefined, 'a claimed duty has a record')
   return duty
 }
 
 function write(draft: Draft, record: DutyRecord): void {
-  draft.write({ kind: 'duty', key: record.name, record })
+  draft.write({ kind: 'duty', key: nameKey(record), record })
 }

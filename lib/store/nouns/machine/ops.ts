@@ -7,11 +7,17 @@ import {
   commandExtraBytes,
   type Machine,
   machinesMax,
+  plainName,
   tailBytesMax,
+  tenantOf,
 } from '../../../model/machine.js'
+import { inNamespace } from '../../../model/namespace.js'
 import { bytes, natural, object, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { type Need, type OpsOf, operation } from '../../operation.js'
+import type { View } from '../../view.js'
+import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { checkRoom } from '../namespace/room.js'
 import { type Page, pageKey, pieceKey } from './tables.js'
 
 /** Each append copies the last page's list, so longer pages slow appends. Shorter pages slow the switch to a checkpoint. */
@@ -21,6 +27,7 @@ const pageBytesMax = 256 * 1024
 
 const version = optional(natural)
 
+/** `name` is a `machineKey`. */
 export const machineOps = {
   /** Creates the record unless it exists. */
   'machine.open': operation(
@@ -28,9 +35,13 @@ export const machineOps = {
     (draft, { name, version: own }) => {
       const { tables, version } = draft
       if (tables.machines.get(name) !== undefined) return
-      const size = tables.machines.count('machine') + 1
-      if (size > machinesMax) {
-        const words = `machine ${name}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
+      const [namespace, { counts }] = [tenantOf(name), tables.machines]
+      const size = counts.of(namespace) + 1
+      checkNamespace(tables, namespace)
+      if (namespace !== undefined)
+        checkRoom(tables, namespace, 'machines', counts, { subject: `machine ${plainName(name)}`, more: 1 })
+      else if (size > machinesMax) {
+        const words = `machine ${plainName(name)}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
         throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'machines', size, limit: machinesMax })
       }
       const tail = { firstPage: 0, endPage: 0, tailCommands: 0, tailBytes: 0 }
@@ -41,6 +52,7 @@ export const machineOps = {
         checkpoint: undefined,
         pending: undefined,
         ...tail,
+        ...inNamespace(namespace),
         ...versioned(own),
       })
     },
@@ -56,6 +68,7 @@ export const machineOps = {
         throw outOfStep(name, 'it has just returned to an older version; send a new request')
       const refusal = refuseFullTail(machine, data)
       if (refusal !== undefined) throw refusal
+      checkRoomForCommand(draft.tables, name, data)
       const command = { index: draft.version, term: draft.term, data, ...versioned(version) }
       const last = draft.tables.machines.page(name, machine.endPage - 1)
       const fits = last.length > 0 && last.length < pageCommandsMax && bytesOf(last) + data.length <= pageBytesMax
@@ -136,9 +149,19 @@ export function refuseFullTail({ name, tailBytes }: Machine, data: Uint8Array, w
   if (size <= tailBytesMax) return undefined
   const full = `the commands since the last checkpoint fill ${tailBytesMax} bytes`
   if (why === undefined)
-    return new SkeinError('ERR_SKEIN_BUSY', `machine ${name}: ${full}; try again after the next one`, { limit: 'machine tail' })
+    return new SkeinError('ERR_SKEIN_BUSY', `machine ${plainName(name)}: ${full}; try again after the next one`, {
+      limit: 'machine tail',
+    })
   const words = `${full}, and no new one can be taken: ${why}`
   return new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'commands since the checkpoint', size, limit: tailBytesMax })
+}
+
+/** Checkpoints are never refused, because only they can shrink a tail or change a version. */
+export function checkRoomForCommand(view: View, name: string, data: Uint8Array): void {
+  const namespace = tenantOf(name)
+  if (namespace === undefined) return
+  const growth = { subject: `machine ${plainName(name)}`, more: data.length + commandExtraBytes }
+  checkRoom(view, namespace, 'machineBytes', view.machines.sizes, growth)
 }
 
 function versioned(version: number | undefined): { readonly version?: number } {
@@ -148,8 +171,8 @@ function versioned(version: number | undefined): { readonly version?: number } {
 function machineOf({ tables }: Draft, name: string): Machine {
   const machine = tables.machines.get(name)
   if (machine !== undefined) return machine
-  const words = `machine ${name}: the cluster holds no state under this name; see machines.list`
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'machine', ref: name })
+  const words = `machine ${plainName(name)}: the cluster holds no state under this name; see machines.list`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'machine', ref: plainName(name) })
 }
 
 function write(draft: Draft, record: Machine): void {
@@ -181,11 +204,13 @@ function bytesOf(page: Page): number {
 }
 
 function outOfStep(name: string, words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `machine ${name}: ${words}`, { what: 'machine' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `machine ${plainName(name)}: ${words}`, { what: 'machine' })
 }
 
 function needOfVersion({ name, version }: { readonly name: string; readonly version?: number }): Need | undefined {
-  return version === undefined ? undefined : { what: `codec.version of machine ${name}`, level: 5 }
+  return version === undefined
+    ? needOfNamespace({ ...inNamespace(tenantOf(name)) })
+    : { what: `codec.version of machine ${plainName(name)}`, level: 5 }
 }
 
 export type MachineOp = OpsOf<typeof machineOps>

@@ -1,7 +1,8 @@
 /** The tables of an app's state machines: records, pieces of checkpoints and pages of commands. Pure. */
-import type { Checkpoint, Machine, MachineCommand } from '../../../model/machine.js'
+import { type Checkpoint, type Machine, type MachineCommand, storedBytes } from '../../../model/machine.js'
+import { NamedTable } from '../../named-table.js'
 import type { Table } from '../../noun.js'
-import { SortedTable } from '../../sorted-table.js'
+import { Tally, type TallyView } from '../../tally.js'
 
 /** Consecutive commands, never none. A checkpoint drops a long tail in few writes, because commands share rows. */
 export type Page = readonly MachineCommand[]
@@ -25,7 +26,10 @@ export function pageKey(name: string, number: number): string {
 }
 
 export class MachineTables {
-  readonly #machines = new SortedTable<Machine>()
+  readonly #machines = new NamedTable<Machine>(({ name }) => name)
+  readonly #counts = new Tally()
+  readonly #sizes = new Tally()
+  readonly #observers = new Set<(name: string) => void>()
   readonly #pieces = new Map<string, Uint8Array>()
   readonly #pages = new Map<string, Page>()
 
@@ -33,7 +37,7 @@ export class MachineTables {
   readonly tables = {
     machine: {
       get: (name: string) => this.#machines.get(name),
-      put: (name: string, machine: Machine | undefined) => this.#machines.put(name, machine),
+      put: (name: string, machine: Machine | undefined) => this.#write(name, machine),
       rows: () => [...this.rows()],
     },
     piece: unlisted(this.#pieces),
@@ -48,6 +52,21 @@ export class MachineTables {
   }
   all(): Iterable<Machine> {
     return this.#machines.values()
+  }
+  allIn(namespace: string): Iterable<Machine> {
+    return this.#machines.valuesIn(namespace)
+  }
+  get counts(): TallyView {
+    return this.#counts
+  }
+  /** See `storedBytes`. */
+  get sizes(): TallyView {
+    return this.#sizes
+  }
+  /** Reports each write of a record while its command is still being applied. Returns a function that ends the reports. */
+  observe(observer: (name: string) => void): () => void {
+    this.#observers.add(observer)
+    return () => this.#observers.delete(observer)
   }
   page(name: string, number: number): Page {
     return this.#pages.get(pageKey(name, number)) ?? []
@@ -77,6 +96,15 @@ export class MachineTables {
         for (let number = 0; number < pieces; number++) yield this.#row('piece', pieceKey(name, id, number))
       for (let number = firstPage; number < endPage; number++) yield this.#row('page', pageKey(name, number))
     }
+  }
+
+  #write(name: string, machine: Machine | undefined): void {
+    const was = this.#machines.get(name)
+    const namespace = (machine ?? was)?.namespace
+    this.#counts.add(namespace, Number(machine !== undefined) - Number(was !== undefined))
+    this.#sizes.add(namespace, (machine ? storedBytes(machine) : 0) - (was ? storedBytes(was) : 0))
+    this.#machines.put(name, machine)
+    for (const observer of this.#observers) observer(name)
   }
 
   #row(kind: MachineRow['kind'], key: string): MachineRow {

@@ -1,6 +1,7 @@
 /** The operations on namespaces. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
+import { nameKey } from '../../../model/lease.js'
 import { defaultNamespace, namespacesMax } from '../../../model/namespace.js'
 import { type SettingsChange, withSettings } from '../../../model/namespace-settings.js'
 import { defaultNetwork } from '../../../model/network.js'
@@ -57,6 +58,10 @@ export const namespaceOps = {
     const { id } = findNamespace(draft.tables, name)
     refuseContents(draft.tables, name)
     forgetBlobsIn(draft, name)
+    // Without claims and keys, a lease holds nothing, and a duty's record is only history.
+    const { leases } = draft.tables
+    for (const lease of leases.ofTenant(name)) draft.write({ kind: 'lease', key: lease.id, record: undefined })
+    for (const duty of leases.dutiesIn(name)) draft.write({ kind: 'duty', key: nameKey(duty), record: undefined })
     draft.write({ kind: 'network', key: id, record: undefined })
     draft.write({ kind: 'namespace', key: name, record: undefined })
   }),

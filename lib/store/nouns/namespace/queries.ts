@@ -2,7 +2,8 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { loginPlaceOf } from '../../../model/image.js'
-import { defaultNamespace, type InNamespace, type Namespace, namespacesLevel } from '../../../model/namespace.js'
+import { plainName } from '../../../model/machine.js'
+import { defaultNamespace, type InNamespace, type Namespace, namespacesLevel, type Sight } from '../../../model/namespace.js'
 import { defaultNetwork } from '../../../model/network.js'
 import type { Scoped } from '../../../model/scope.js'
 import { unscopedData } from '../../../model/volume.js'
@@ -30,6 +31,11 @@ export function scopedIn(view: Pick<View, 'namespace'>, namespace: string | unde
     : { namespace, namespaceId: findNamespace(view, namespace).id }
 }
 
+/** The names of the namespaces that a list covers: `default` first, then in order. */
+export function namespacesSeen(view: Pick<View, 'namespaces'>, { namespace, seesAll }: Sight): readonly string[] {
+  return seesAll ? [defaultNamespace, ...Array.from(view.namespaces(), ({ name }) => name)] : [namespace]
+}
+
 /** For the `needs` of an operation with an optional `namespace`. */
 export function needOfNamespace({ namespace }: InNamespace): Need | undefined {
   return namespace === undefined ? undefined : { what: `namespace ${namespace}`, level: namespacesLevel }
@@ -51,5 +57,8 @@ export function contentsOf(view: View, namespace: string): Readonly<Record<strin
       .map(loginPlaceOf)
       .flatMap((place) => (place.namespace === namespace ? place.registry : [])),
     networks: names(view.networksIn(namespace)).filter((name) => name !== defaultNetwork.name),
+    keys: Array.from(view.keys('', undefined, namespace), ({ key }) => JSON.stringify(key)),
+    'locks and duties': [...new Set(names(view.leases.claimsIn(namespace)))],
+    'state machines': names(view.machines.allIn(namespace)).map(plainName),
   }
 }

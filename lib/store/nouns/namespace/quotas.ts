@@ -52,6 +52,14 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
     used: (view, name) => sum(view.blobsIn(name), ({ sizeBytes }) => sizeBytes),
   },
   images: { unit: 'count', default: 200, used: (view, name) => sum(view.imageTagsIn(name), () => 1) },
+  keys: { unit: 'count', default: 100_000, used: (view, name) => view.keyUse.keys.of(name) },
+  keyBytes: { unit: 'bytes', default: 16 * mebibyte, used: (view, name) => view.keyUse.keyBytes.of(name) },
+  leases: { unit: 'count', default: 1_000, used: (view, name) => view.leases.counts('lease').of(name) },
+  locks: { unit: 'count', default: 1_000, used: (view, name) => view.leases.counts('claim').of(name) },
+  duties: { unit: 'count', default: 100, used: (view, name) => view.leases.claimedIn(name).length },
+  machines: { unit: 'count', default: 4, used: (view, name) => view.machines.counts.of(name) },
+  machineBytes: { unit: 'bytes', default: 64 * mebibyte, used: (view, name) => view.machines.sizes.of(name) },
+  topicBytes: { unit: 'bytes', default: 4 * mebibyte },
 }
 
 export const quotaNames = Object.keys(quotas) as readonly QuotaName[]
