@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
-import { connect, restoreBackup } from '../../lib/index.js'
+import { connect, processDriver, restoreBackup } from '../../lib/index.js'
 import { type ReleasePeer, ReleaseYard, unpack, withoutSecondRelease, writer } from './releases.js'
-import { eventually, freshDir, startPeer } from './support.js'
+import { eventually, freePorts, freshDir, startPeer } from './support.js'
 
 t.setTimeout(300_000)
 const needs = { skip: withoutSecondRelease, timeout: 240_000 }
@@ -85,3 +85,51 @@ t.test(
     t.equal(lock.signal.reason, undefined)
   },
 )
+
+t.test("a worker of 0.4.0 gets no tenant's task, and takes no tenant's service for one of default", needs, async (t) => {
+  const yard = new ReleaseYard('second')
+  t.teardown(() => yard.close())
+  const peer = await startPeer(t, { name: 'new', drivers: [processDriver()], publishAddress: '127.0.0.1' })
+  await yard.start('second', 'old', '--join', await peer.invite('worker'), '--no-docker', '--publish-address', '127.0.0.2')
+  const [port = 0] = await freePorts(1)
+  await peer.namespaces.create({ name: 'shop', allow: ['process'], ports: [String(port)] })
+  const shop = peer.namespace('shop')
+  const node = (script: string) => ({ command: [process.execPath, '-e', script] })
+  const web = (text: string) => ({
+    name: 'web',
+    task: node(`http.createServer((_, response) => response.end('${text}')).listen(process.env.PORT)`),
+    update: { monitorMs: 100 },
+  })
+  await peer.services.create({ ...web('default'), ports: [{}] }, { wait: true })
+  await shop.services.create({ ...web('shop'), mode: { replicas: 2 }, ports: [{ published: port }] }, { wait: true })
+  t.strictSame(
+    (await shop.tasks.list()).items.map(({ nodeName }) => nodeName),
+    ['new', 'new'],
+  )
+  const textAt = (address: string) => fetch(`http://${address}`).then((response) => response.text(), String)
+  await eventually('the old worker serves the published port', async () => (await textAt(`127.0.0.2:${port}`)) === 'shop')
+
+  const caller = node(`(function ask() {
+    fetch('http://' + process.env.SKEIN_SVC_WEB.replace('http://', '')).then((r) => r.text()).then(console.log, () => setTimeout(ask, 50))
+  })(); setInterval(() => {}, 1e6)`)
+  const callers = [
+    [peer, 'old', 'default'],
+    [peer, 'new', 'default'],
+    [shop, 'new', 'shop'],
+  ] as const
+  for (const [cluster, name] of callers)
+    await cluster.services.create({ name, task: caller, placement: { constraints: [`node.name==${name}`] } })
+  for (const [cluster, name, expected] of callers) {
+    const lines: string[] = []
+    await eventually(`${name} has called web`, async () => {
+      for await (const { text } of cluster.services.logs(name)) lines.push(text)
+      return lines.length > 0
+    })
+    t.equal(lines[0], expected, `on ${name}`)
+  }
+  await eventually("the tenant's endpoints are known", async () => (await shop.services.endpoints('web')).items.length === 2)
+  const { host, port: local } = await peer.endpoints.address('web')
+  t.equal(await textAt(`${host}:${local}`), 'default')
+  const { id } = await shop.services.get('web')
+  t.strictSame([peer.endpoints.list().filter(({ service }) => service === id), peer.endpoints.pick(id)], [[], undefined])
+})

@@ -96,3 +96,34 @@ t.test('the keeper obeys Retry-After, and a new version ends only its own pause'
   await pass(hourMs, 2)
   await pass(pauseAfter(2), 3)
 })
+
+t.test('a namespace that has spent its orders waits, and holds up no other host', async (t) => {
+  const clock = new ManualClock()
+  const routes = (...hosts: string[]) => ({ routes: hosts.map((host) => ({ host, tls: 'acme' })) })
+  const view = {
+    services: () => [{ id: 'tenant', namespace: 'shop' }, { id: 'own' }],
+    spec: (id: string) => (id === 'own' ? routes('own.test') : routes('a.test', 'b.test', 'c.test')),
+    namespace: () => ({ quota: { acmeOrders: 2 } }),
+    secretByName: () => undefined,
+  }
+  const ordered: unknown[] = []
+  // Without an authority every order fails at once.
+  const keeper = new AcmeKeeper({
+    store: { view: () => view, onChange: () => () => undefined },
+    clock,
+    logger: { warn: ({ host }: { host: string }) => ordered.push(host) },
+    failed: () => undefined,
+  } as unknown as AcmeWorld)
+  t.teardown(() => keeper.stop())
+  const pass = async (ms: number, count: number): Promise<readonly unknown[]> => {
+    clock.advance(ms)
+    await eventually('the round is over', () => ordered.length >= count && clock.pending === 1)
+    return ordered.splice(0)
+  }
+  keeper.start()
+  t.same(await pass(0, 2), ['a.test', 'own.test'])
+  t.same(await pass(1_000, 1), ['b.test'])
+  t.same(await pass(hourMs, 1), ['own.test'])
+  t.match(keeper.failureOf('c.test'), /namespace shop has used its quota acmeOrders/)
+  t.same(await pass(2 * hourMs, 2), ['a.test', 'own.test'])
+})

@@ -94,7 +94,10 @@ export function serviceHandlers({ store, prepare, submit, once, endpoints }: Ser
       // Any peer may announce any name, so a service of that name comes first. Announcements belong to `default`.
       const isUnknown = context.namespace === defaultNamespace && (seen.serviceByName(ref) ?? seen.service(ref)) === undefined
       const announced = isUnknown ? endpoints(ref).filter((each) => each.announced) : []
-      return list(announced.length > 0 ? announced : endpoints(find(ref, context).id).filter((each) => !each.announced))
+      if (announced.length > 0) return list(announced)
+      // A service of another namespace may have this id as its name.
+      const { id } = find(ref, context)
+      return list(endpoints(id).filter((each) => !each.announced && each.service === id))
     },
   }
 }

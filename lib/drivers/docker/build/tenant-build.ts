@@ -71,7 +71,7 @@ async function fetchBase({ cluster, ledger }: TenantWorld, job: BuildJob, { imag
   ledger.hold(found.Id, baseKeptMs)
   if (!((found.Config?.OnBuild ?? []) as readonly string[]).every(isPlainTrigger))
     throw new Error(
-      `${image} has an ONBUILD instruction with flags, which a namespace's build cannot run; use another base image`,
+      `${image} has an ONBUILD instruction with flags or a URL, which a namespace's build cannot run; use another base image`,
     )
 }
 

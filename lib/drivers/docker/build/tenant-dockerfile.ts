@@ -52,6 +52,7 @@ export function confineDockerfile(dockerfile: string, settings: BuildSettings, o
     if (name === 'FROM') {
       const given = flags[0]?.slice('--platform='.length)
       const platform = platformOf({ image: '', ...(given && { platform: given }) }, settings)
+      if (!/^[-\w/.]*$/.test(platform ?? '')) throw new Error(`line ${line}: the platform must have the form linux/amd64`)
       const source = sourceOf(words[0] ?? '', line, platform)
       lines.push(`FROM ${given && platform ? `--platform=${platform} ` : ''}${source} AS skein-stage-${stages.length}`)
       // No step after this one can come from the cache of another namespace.
@@ -67,7 +68,6 @@ export function confineDockerfile(dockerfile: string, settings: BuildSettings, o
     lines.push([...(isTrigger ? ['ONBUILD'] : []), name, ...confined, rest].join(' '))
   }
   if (target !== undefined && stages.at(-1) !== target) throw new Error(`the Dockerfile has no stage ${settings.target}`)
-  if (!/^[-\w/.]*$/.test(settings.platform ?? '')) throw new Error('the platform must have the form linux/amd64')
   return { text: `${lines.join('\n')}\n`, bases }
 }
 
@@ -77,6 +77,10 @@ function flagsOf({ line, name, flags, rest, hasHeredoc, isTrigger }: Instruction
   const isOdd = !/^[A-Z]+$/.test(name) || (isTrigger && (name === 'FROM' || name === 'ONBUILD'))
   if (isOdd || (['COPY', 'ADD', 'RUN'].includes(name) && !plainStart.test(rest)))
     throw new Error(`line ${line}: the instruction cannot be read; begin its arguments with a plain character, such as ./`)
+  if (name === 'ADD' && mayDownload(rest))
+    throw new Error(
+      `line ${line}: ADD with a URL or a variable would download from outside the namespace's wall; use RUN with curl or wget, or COPY`,
+    )
   if (!hasHeredoc && unknown === undefined) return kept
   const what = hasHeredoc ? 'a heredoc' : `${name} ${unknown?.replace(/=.*/s, '')}`
   throw new Error(
@@ -84,7 +88,13 @@ function flagsOf({ line, name, flags, rest, hasHeredoc, isTrigger }: Instruction
   )
 }
 
-/** Whether an `ONBUILD` instruction of a base image names no other image. */
+/** The engine fetches a URL itself, from the node's network. Only the last word is certainly no source. */
+function mayDownload(rest: string): boolean {
+  return /[$:\\`]/.test(rest.startsWith('[') ? rest : rest.replace(/ [!-~]+$/, ''))
+}
+
+/** Whether an `ONBUILD` instruction of a base image names no other image, and downloads nothing. */
 export function isPlainTrigger(trigger: string): boolean {
+  if (/^ADD/i.test(trigger) && mayDownload(trigger.replace(/^ADD +(?:--chown=\S+ +)?/i, ''))) return false
   return /^(?!FROM|ONBUILD)[A-Z]+ +(?:--chown=[-\w:]+ +)?[!-,.-[\]-~][^\n]*$/i.test(trigger)
 }
