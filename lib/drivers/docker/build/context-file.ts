@@ -29,8 +29,8 @@ const extendedBytesMax = 64 * 1024
 export class ContextFile {
   readonly #file: FileHandle
   #sizeBytes = 0
-  /** Where the last entry ends. Known after `entries`. */
-  #entriesBytes = 0
+  /** Where each entry ends, in the archive's order. Known after `entries`. */
+  #ends: { readonly path: string; readonly at: number }[] = []
 
   private constructor(file: FileHandle) {
     this.#file = file
@@ -57,20 +57,23 @@ export class ContextFile {
     return this.#read(0, this.#sizeBytes)
   }
 
-  /** The archive with a further file before its entries, and another after them. Call `entries` first. */
-  async *archiveBetween(first: SmallFile, last: SmallFile): AsyncGenerator<Buffer> {
+  /** The archive with a further file before its entries, another after them, and without one. Call `entries` first. */
+  async *archiveBetween(first: SmallFile, last: SmallFile, without: string | undefined): AsyncGenerator<Buffer> {
     yield tarOf(first)
-    yield* this.#read(0, this.#entriesBytes)
+    for (const [index, { path, at }] of this.#ends.entries()) {
+      const from = this.#ends[index - 1]?.at ?? 0
+      if (path !== without) yield* this.#read(from, at - from)
+    }
     yield Buffer.concat([tarOf(last), archiveEnd])
   }
 
   /** Reads the format that `files/tar` writes. Parents come before their children, and missing parents are added. */
   async entries(): Promise<readonly ContextEntry[]> {
     const entries = new Map<string, ContextEntry>()
+    this.#ends = []
     let extended = new Map<string, string>()
     for (let at = 0; ; ) {
       const header = await this.#text(at, blockBytes)
-      this.#entriesBytes = at
       if (header.startsWith('\0')) return inTreeOrder(entries)
       const field = (from: number, length: number): string => header.slice(from, from + length).replace(/\0.*/s, '')
       const octal = (from: number, length: number): number => Number.parseInt(field(from, length), 8)
@@ -86,6 +89,7 @@ export class ContextFile {
       const link = extended.get('linkpath') ?? field(157, 100)
       const content = (): AsyncIterable<Buffer> => this.#read(start, sizeBytes)
       entries.set(path, { path, type, mode: octal(100, 8), sizeBytes, modifiedSeconds: octal(136, 12) || 0, link, content })
+      this.#ends.push({ path, at })
       extended = new Map()
     }
   }

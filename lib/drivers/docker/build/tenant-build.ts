@@ -35,12 +35,10 @@ export async function buildForTenant(world: TenantWorld, job: BuildJob): Promise
   const args = { ...platformArgs({ ...facts, openArgs }, settings, await engine.version(signal)), ...settings.args }
   const { text, bases } = confineDockerfile(given, { ...settings, args }, job)
   for (const base of bases) await fetchBase(world, job, base)
-  // The context cannot hold a file of this name. The engine removes what the ignore file lists before it builds.
+  // The context cannot hold a file of this name. The engine removes both files before it builds, because the ignore file lists them.
   const dockerfile = `.dockerfile.${randomUUID()}`
-  const archive = job.context.archiveBetween(
-    [dockerfile, text],
-    ['.dockerignore', `.dockerignore\n${dockerfile}\n${settings.dockerfile}\n`],
-  )
+  const ignored = `.dockerignore\n${dockerfile}\n`
+  const archive = job.context.archiveBetween([dockerfile, text], ['.dockerignore', ignored], settings.dockerfile)
   const build = (network: string): Promise<void> => {
     const own = { ...settings, image: scopedImage(job, settings.image), dockerfile, network, target: undefined, pull: false }
     return buildClassic({ ...job, settings: own, logins: {} }, facts, archive)
