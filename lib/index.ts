@@ -7,6 +7,7 @@
 
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
 export { connect, writeBackup } from './client/index.js'
+export type { AccessKey, AccessKeySpec, AccessKeys, NewAccessKey } from './contract/access.js'
 export type { AuditEntry } from './contract/audit.js'
 export type { Authority, CertificateAuthority, Tokens } from './contract/authority.js'
 export type { BackupOptions } from './contract/backup.js'
@@ -119,6 +120,7 @@ export {
   type UnitEnd,
   type UnitLogLine,
 } from './drivers/index.js'
+export type { KeyRole } from './model/access-key.js'
 export type { HealthCheck } from './model/health.js'
 export type { AcmeOptions, Route } from './model/http-route.js'
 export type { Schedule, ServiceMode } from './model/mode.js'

@@ -61,7 +61,9 @@ export interface ErrorDetail {
   ERR_SKEIN_STORAGE: { readonly file: string; readonly syscall?: string }
   /** The join token was refused by the cluster; `part` is what is wrong with it: revoked, role or secret. */
   ERR_SKEIN_BAD_JOIN_SECRET: { readonly address?: string; readonly part?: 'revoked' | 'role' | 'secret' }
-  /** The join string is not of the form `skein://TOKEN@host:port[,host:port]`. */
+  /** The access key has ended, or the cluster does not know it. An admin can create another. */
+  ERR_SKEIN_BAD_ACCESS_KEY: { readonly reason: 'revoked' | 'expired' | 'unknown' }
+  /** The join string or access key is not of the form `skein://TOKEN@host:port[,host:port]`. */
   ERR_SKEIN_BAD_JOIN_STRING: { readonly part: string }
   /** The certificate of either end of a link was rejected. */
   ERR_SKEIN_BAD_CERTIFICATE: {

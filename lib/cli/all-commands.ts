@@ -1,7 +1,9 @@
 import { type Command, Option } from 'commander'
 import { actIn } from './command.js'
+import { addAccessCommands } from './commands/access.js'
 import { addBackupCommands } from './commands/backup.js'
 import { addClusterCommands } from './commands/cluster.js'
+import { addContextCommands } from './commands/context.js'
 import { addDashboardCommand } from './commands/dashboard.js'
 import { addDemoCommand } from './commands/demo.js'
 import { addDoctorCommand } from './commands/doctor.js'
@@ -52,6 +54,8 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addWhyCommand(program, act)
   addVolumeCommands(program, act)
   addRegistryCommands(program, act)
+  addAccessCommands(program, act)
+  addContextCommands(program, act)
   addSecurityCommands(program, act)
   addBackupCommands(program, act)
   addRaftCommands(program, act)

@@ -37,7 +37,8 @@ export function formatOption(): Option {
 export function addSharedOptions(command: Command): Command {
   return command
     .optionsGroup('Options of every command that asks a cluster:')
-    .option('--connect <url>', 'cluster to ask, skein://TOKEN@host:port (env SKEIN_CONNECT)')
+    .option('--connect <url>', 'cluster to ask: an access key or join string, skein://TOKEN@host:port (env SKEIN_CONNECT)')
+    .option('--context <name>', 'cluster to ask, as skein context add has stored it (env SKEIN_CONTEXT)')
     .option('--dir <dir>', 'data directory of a peer to ask when there is no --connect (env SKEIN_DIR, default ./.skein)')
     .option(
       '--namespace <name>',

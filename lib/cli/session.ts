@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { timerMaxMs } from '../base/clock.js'
@@ -7,6 +8,7 @@ import type { Call } from '../contract/call.js'
 import { deadlineMsMax } from '../contract/call.js'
 import type { Cluster } from '../contract/cluster.js'
 import { allNamespaces, namespaceForm, namespaceWords } from '../model/namespace.js'
+import { chosenContext } from './contexts.js'
 import { FailureInJson } from './failure.js'
 import { type Format, Output } from './output.js'
 import type { CliWorld } from './world.js'
@@ -14,6 +16,7 @@ import type { CliWorld } from './world.js'
 /** The flags of every command that contacts a cluster. */
 export interface SharedOptions {
   readonly connect?: string
+  readonly context?: string
   readonly dir?: string
   readonly namespace?: string
   /** Only lists have this flag. */
@@ -97,13 +100,18 @@ export class Session implements AsyncDisposable {
     return namespace === undefined ? cluster : cluster.namespace(namespace)
   }
 
-  /** The namespace that the flags or the environment name. Without one, the cluster takes that of the key, or `default`. */
+  /** The namespace that the flags, the environment or the context name. Without one, the cluster takes that of the key, or `default`. */
   get namespace(): string | undefined {
-    return this.options.allNamespaces ? allNamespaces : (this.options.namespace ?? namespaceIn(this.world))
+    return this.options.allNamespaces
+      ? allNamespaces
+      : (this.options.namespace ?? namespaceIn(this.world) ?? chosenContext(this.world, this.options)?.namespace)
   }
 
   async #connect(o: { readonly discover?: boolean }): Promise<Cluster & AsyncDisposable> {
-    const { url, dir } = await controlUrl(this.world, this.options)
+    const context = chosenContext(this.world, this.options)
+    if (context?.isImplied && existsSync(join(dataDir(this.world, {}), controlFile)))
+      this.output.say(`(asking context ${context.name}; --dir .skein asks the peer of this directory)`)
+    const { url, dir } = context === undefined ? await controlUrl(this.world, this.options) : { url: context.connect }
     // An abort ends only the attempt to connect. An aborted command still needs its connection to clean up.
     const connecting = new AbortController()
     const giveUp = (): void => connecting.abort(this.signal.reason)
@@ -184,7 +192,7 @@ function namespaceIn({ env }: Pick<CliWorld, 'env'>): string | undefined {
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'namespace', got: name })
 }
 
-/** Finds the cluster's URL, in this order: `--connect`, `--dir`, SKEIN_CONNECT, SKEIN_DIR, ./.skein. */
+/** Finds the cluster's URL where no context is chosen, in this order: `--connect`, `--dir`, SKEIN_CONNECT, SKEIN_DIR, ./.skein. */
 async function controlUrl(world: CliWorld, options: SharedOptions): Promise<{ readonly url: string; readonly dir?: string }> {
   const given = options.connect ?? (options.dir === undefined ? nonEmpty(world.env.SKEIN_CONNECT) : undefined)
   if (given !== undefined) return { url: given }

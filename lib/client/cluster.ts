@@ -8,6 +8,7 @@ import { readParams } from '../contract/read-params.js'
 import type { WatchOptions } from '../contract/watch.js'
 import { OptionWarnings } from '../model/option-warnings.js'
 import { targetOf } from '../model/url-target.js'
+import { accessOver } from './access.js'
 import { backup } from './backup.js'
 import { blobsOver } from './blobs.js'
 import { callsOver, followOptions } from './calls.js'
@@ -43,6 +44,7 @@ export function clusterOver(
     jobs: jobsOver({ caller, clock, services }),
     tasks: tasksOver(calls),
     nodes: nodesOver(calls),
+    access: accessOver(calls),
     namespaces: namespacesOver(calls),
     networks: networksOver(calls),
     ...payloadsOver(calls),

@@ -19,10 +19,10 @@ import { NamespaceApis } from './namespace-apis.js'
  * Connects to a cluster without joining it, and fails over between the managers in the URL. The manager token grants operator
  * access. The worker token allows reads and use of the key-value store. The token is exchanged for a 12-hour certificate, which
  * is renewed as needed. The link keeps the process alive until `stop()`.
- * @param url `skein://TOKEN@host:port[,host:port]`, or the key string in a peer's control file
+ * @param url A join string or an access key, `skein://TOKEN@host:port[,host:port]`, or the key string in a peer's control file
  * @param o With `discover`, the client also fails over to managers that the URL does not name. Without `logger`, warnings go to stderr.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BAD_JOIN_SECRET,
- * ERR_SKEIN_OTHER_CLUSTER,
+ * ERR_SKEIN_BAD_ACCESS_KEY, ERR_SKEIN_OTHER_CLUSTER,
  * ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_WIRE_VERSION
  * @example
  * import { connect } from 'skein'

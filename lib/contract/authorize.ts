@@ -79,7 +79,8 @@ export function refuseToAsk(role: LinkRole, method: string, asker: LinkRole): Sk
   if (role === 'manager') return undefined
   const alsoAsks = methods.get(method)?.alsoAsks
   if (alsoAsks === 'anybody' || (alsoAsks === 'workers' && role === 'worker')) return undefined
-  if (role === 'worker' && isControl(method)) {
+  // A worker cannot check an access key, and would forward the call with its own rights.
+  if (role === 'worker' && isControl(method) && asker !== 'key') {
     const own = authorize(asker, method)
     if (own instanceof SkeinError) return own
     const scope = authorize(role, method)

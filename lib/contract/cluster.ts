@@ -5,6 +5,7 @@
  */
 
 import type { NodeRole } from '../model/node.js'
+import type { AccessKeys } from './access.js'
 import type { AuditEntry } from './audit.js'
 import type { Authority, Tokens } from './authority.js'
 import type { BackupOptions } from './backup.js'
@@ -60,6 +61,8 @@ export interface Cluster extends Topics, Coordination {
   readonly registries: Registries
   /** The data of containers, and the nodes that hold it. */
   readonly volumes: Volumes
+  /** Creates and revokes access keys. */
+  readonly access: AccessKeys
   /** Creates namespaces, and sets what each may use. */
   readonly namespaces: Namespaces
   /**

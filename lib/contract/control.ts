@@ -1,6 +1,7 @@
 /** All verbs of the control API, collected from one file for each noun, and the interface that delivers them to a manager. */
 
 import { SkeinError } from '../base/errors.js'
+import { accessVerbs } from './access.js'
 import { auditVerbs } from './audit.js'
 import { authorityVerbs } from './authority.js'
 import { backupVerbs } from './backup.js'
@@ -27,6 +28,7 @@ import { volumeVerbs } from './volumes.js'
 import { watchVerbs } from './watch.js'
 
 export const verbs = {
+  ...accessVerbs,
   ...auditVerbs,
   ...authorityVerbs,
   ...backupVerbs,

@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import { parseHostPort } from '../base/host-port.js'
-import { keyRoles } from '../model/access-key.js'
+import { type KeyHolder, keyRoles, labelOfKey } from '../model/access-key.js'
 import { allNamespaces, defaultNamespace, namespaceForm } from '../model/namespace.js'
 import { certifiedRoles, type Identity } from '../security/index.js'
 import { type CallHead, deadlineMsMax, requestIdCharsMax, type StreamHead } from './call.js'
@@ -91,12 +91,17 @@ export function principalOf(
   { role, node }: Pick<Identity, 'role' | 'node'>,
   remote: string,
   said: Pick<ControlEnvelope, keyof typeof vouched>,
+  /** The access key of a link with the role `key`. */
+  held?: KeyHolder,
 ): Principal {
   const from = parseHostPort(remote)?.host ?? remote
+  if (held !== undefined) return { role, name: labelOfKey(held), from, key: held }
   if (role === 'manager') {
     const { by, who = node, key } = said
     return { role: said.role ?? role, node: by, name: who, from: said.from ?? from, ...(key && { key }) }
   }
+  // A manager that was demoted while it forwarded a key's call must not lend that key a worker's rights.
+  if (said.key !== undefined) return { role: 'demoted', name: node, from }
   return role === 'worker' ? { role, node, name: node, from } : { role, name: `${role} at ${from}`, from }
 }
 

@@ -175,7 +175,7 @@ export const payloadVerbs = {
     effect: 'read',
     stale: 'marked',
     access: 'operators',
-    keyRole: 'deployer',
+    keyRole: 'viewer',
     level: 1,
     isList: true,
   }),

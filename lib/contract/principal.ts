@@ -54,8 +54,8 @@ export const keyRights = {
 export type NeededRole = keyof typeof keyRights
 
 /** False for an access key whose role is too small. Other callers are judged by a verb's `access`. */
-export function hasRole({ key }: Principal, needed: NeededRole): boolean {
-  if (key === undefined) return true
+export function hasRole({ role, key }: Principal, needed: NeededRole): boolean {
+  if (key === undefined) return role !== 'key'
   const roles: readonly KeyRole[] = keyRights[needed]
   return roles.includes(key.role) && (needed !== 'clusterAdmin' || key.namespace === undefined)
 }

@@ -171,6 +171,7 @@ export class DutyRunner {
           await pause(clock, backoffMs(failures++, { firstMs: 100, maxMs: 1_000 }, random), signal)
           continue
         }
+        if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY')) return this.warn('has ended', error)
         if (refusal !== messageOf(error)) this.warn('cannot start, and will try again', error)
         refusal = messageOf(error)
       }

@@ -231,6 +231,7 @@ export class HeldLease {
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
       if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) this.#lose('its namespace was removed')
+      if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY')) this.#lose(error.message)
       // After any other error the next renewal tries again. A manager before 0.5.0 refuses renewals along with the app's calls.
       if (!isSkeinError(error, 'ERR_SKEIN_BUSY')) return
       await pause(clock, busyAgainMs, this.signal)

@@ -14,6 +14,7 @@ import { isCurrent, Reconciler, slotEnd } from '../orchestrator/index.js'
 import type { RaftRunner } from '../raft/runner/index.js'
 import { describeReason, summaryOf } from '../scheduler/index.js'
 import { type Identity, openSecret, sealSecret } from '../security/index.js'
+import type { Sealed } from '../store/backup-rule.js'
 import type { Store } from '../store/index.js'
 import { BlobKeeper } from './blobs/blob-keeper.js'
 import { ControlServer } from './control/control-server.js'
@@ -25,8 +26,9 @@ import { Proxies } from './http/proxies.js'
 import { type Judged, judgeRouteCertificates } from './http/route-certificates.js'
 import { admit, isOnRecord } from './joining/admit.js'
 import { foundingOps } from './joining/founding-ops.js'
-import { joinStringFor } from './joining/invite.js'
+import { addressesFor, joinStringFor } from './joining/invite.js'
 import { JoinServer } from './joining/join-server.js'
+import { KeyLinks } from './joining/key-links.js'
 import { EphemeralKeeper } from './keepers/ephemeral-keeper.js'
 import { EventRecorder } from './keepers/event-recorder.js'
 import { ImageKeeper } from './keepers/image-keeper.js'
@@ -68,6 +70,7 @@ export class Manager {
   readonly raft: RaftRunner
   readonly links: RaftLinks
   readonly machines: MachineHub
+  readonly keyLinks: KeyLinks
   readonly #o: ManagerOptions
   readonly #leadership: Leadership
   readonly #join: JoinServer
@@ -122,6 +125,8 @@ export class Manager {
       term: () => this.term,
     })
     this.control = new ControlServer(this.#controlWorld())
+    const open = (anchor: Sealed): Uint8Array => openSecret(anchor, options)
+    this.keyLinks = new KeyLinks({ clock, pool, control: this.control, view: () => store.view(), open })
     this.#join = new JoinServer({
       store,
       random: options.random,
@@ -203,6 +208,7 @@ export class Manager {
     if (next === 'never') await leaveForGood(world)
     else await giveUpVote(world, this.#hasFailed ? undefined : this.#floor())
     this.#stopLearning()
+    this.keyLinks.stop()
     this.#mesh.stop()
     this.#isStopped = true
     await this.raft.stop()
@@ -631,6 +637,7 @@ export class Manager {
       forward: (node, verb, params, head) => o.forward(node, verb, params, head),
       forwardStream: (...request) => o.forwardStream(...request),
       invite: (role) => this.invite(role),
+      managerAddresses: () => addressesFor(this.managers(), o.node),
       rotateToken: (role, requestId) => this.#join.rotateToken(role, requestId),
       authority: () => this.#join.describe(),
       rotateRoot: (requestId) => this.#join.rotateRoot(requestId),

@@ -24,6 +24,8 @@ export interface Quota {
   readonly volumes?: number
   /** Orders of ACME certificates within three hours, failed ones too. */
   readonly acmeOrders?: number
+  /** Access keys, including expired ones. */
+  readonly accessKeys?: number
   /** The number of secrets. */
   readonly secrets?: number
   /** The encrypted values and the labels of all secrets. */

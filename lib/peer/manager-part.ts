@@ -130,6 +130,7 @@ export class ManagerPart {
       refresh: (name) => manager.machines.refresh(name),
     })
     own.credentials.isOnRecord = (node, key) => manager.isOnRecord(node, key)
+    own.credentials.keyDesk = manager.keyLinks
     this.#unfollow = gossip.followStore(manager.store, () => manager.leading)
     manager.observeLeader(leaderChanged)
     // A failed manager stops the whole peer. The others can elect a leader, and the operator sees the error.
@@ -160,6 +161,7 @@ export class ManagerPart {
     this.#stopping.abort()
     this.#unfollow()
     this.#world.own.credentials.isOnRecord = noRecords
+    this.#world.own.credentials.keyDesk = undefined
     await this.manager.stop(next).finally(this.#detachMachines)
     await this.#usable.catch(() => undefined) // already reported through `usable`
   }

@@ -248,6 +248,9 @@ class RunningPeer implements Peer {
   get volumes() {
     return this.#api.volumes
   }
+  get access() {
+    return this.#api.access
+  }
   get namespaces() {
     return this.#api.namespaces
   }

@@ -12,7 +12,8 @@ import { checkPublicKey, fingerprint, type KeyPair, pointOf } from './keys.js'
 /** The holder of a certificate. */
 export interface Subject {
   readonly cluster: string
-  readonly role: CertifiedRole
+  /** An access key signs its own certificate. */
+  readonly role: CertifiedRole | 'key'
   /** Node id; for clients an id of their own. */
   readonly id: string
 }

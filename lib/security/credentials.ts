@@ -4,7 +4,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import { digestOf, isIssuedBy, type ReadCertificate, readCertificate, toPem } from './certificate.js'
 import type { Identity, LinkRole, LinkSide } from './identity.js'
 import type { KeyPair } from './keys.js'
-import { identify, type KeyRecords, noRecords, type Shown, type Trust } from './trust.js'
+import { identify, type KeyDesk, type KeyRecords, noRecords, type Shown, type Trust } from './trust.js'
 
 /** A certificate with its key. */
 export interface OwnCertificate {
@@ -39,6 +39,8 @@ export class Credentials {
   demoted: ReadonlySet<string> = new Set()
   /** Checks a key against the node records, which are only available on a manager. */
   isOnRecord: KeyRecords = noRecords
+  /** Set while this peer is a manager. */
+  keyDesk: KeyDesk | undefined
   readonly #wallMs: () => number
   readonly #listeners = new Set<() => void>()
   #state: CredentialsState
@@ -105,7 +107,7 @@ export class Credentials {
   /** The TLS server name (SNI) for dialling. Only cluster members and token holders can derive it. */
   get serverName(): string {
     const { trust } = this.#state
-    return trust.type === 'roots' ? nameOf('cluster', trust.cluster) : nameOf('root', trust.digest)
+    return trust.type === 'roots' ? nameOf('cluster', trust.cluster) : serverNameOfPin(trust.digest)
   }
 
   /** Whether a dialler that asks for this name knows our cluster. */
@@ -113,7 +115,8 @@ export class Credentials {
     const { trust } = this.#state
     if (trust.type === 'pin') return false
     if (serverName === nameOf('cluster', trust.cluster)) return true
-    return [...trust.roots, ...trust.retired].some((root) => serverName === nameOf('root', digestOf(root)))
+    if ([...trust.roots, ...trust.retired].some((root) => serverName === serverNameOfPin(digestOf(root)))) return true
+    return this.keyDesk?.chainFor(serverName) !== undefined
   }
 
   /** For either end of a TLS connection. */
@@ -124,7 +127,7 @@ export class Credentials {
 
   /** Identifies the other end of a link. @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_OTHER_CLUSTER */
   identify(shown: Shown, theirSide: LinkSide): Identity {
-    const identity = identify(this.#state.trust, shown, theirSide, this.#wallMs(), this.isOnRecord)
+    const identity = identify(this.#state.trust, shown, theirSide, this.#wallMs(), this.isOnRecord, this.keyDesk)
     return identity.role === 'manager' && this.demoted.has(identity.node) ? { ...identity, role: 'demoted' } : identity
   }
 }
@@ -137,6 +140,10 @@ function makeContext(own: OwnCertificate | undefined): SecureContext {
   if (own === undefined) return createSecureContext(tlsOptions)
   const key = own.keys.privateKey.export({ format: 'pem', type: 'pkcs8' })
   return createSecureContext({ ...tlsOptions, key, cert: toPem(own.certificate) })
+}
+
+export function serverNameOfPin(digest: string): string {
+  return nameOf('root', digest)
 }
 
 /** A hashed host name, which reveals nothing about the cluster. */

@@ -29,11 +29,13 @@ export interface Identity {
   readonly cluster: string
   /** Fingerprint of the authenticated public key. Empty for a newcomer. */
   readonly key: string
+  /** The namespace of an access key that has one. */
+  readonly namespace?: string
 }
 
 /** True for a client program, as opposed to a peer. */
 export function isClient({ role }: Pick<Identity, 'role'>): boolean {
-  return role === 'operator' || role === 'app'
+  return role === 'operator' || role === 'app' || role === 'key'
 }
 
 /** True for a member whose certificate only permits renewal. */

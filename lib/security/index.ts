@@ -6,6 +6,7 @@
  * replicated record; a join token pins the root and lets a newcomer ask for one.
  * @module
  */
+export * from './access-key.js'
 export * from './authority.js'
 export {
   certificateMaxBytes,

@@ -34,9 +34,9 @@ export const secretLength = 26
 const alphabet = '0123456789abcdefghijklmnopqrstuvwxyz'
 const scheme = 'skein://'
 /** 256 bits in base 36. */
-const digestLength = 50
+export const digestLength = 50
 /** 20 bits: one mistyped token in a million passes, and then its secret is wrong. */
-const checksumLength = 4
+export const checksumLength = 4
 
 /** A new join secret. @param random must be unguessable outside tests. */
 export function makeSecret(random: Random): string {
@@ -72,6 +72,8 @@ export function parseToken(given: string): JoinToken {
   const [prefix, version, root = '', last = '', ...rest] = text.split('-')
   if (prefix !== 'SKN') throw badPart('prefix', 'a token begins with SKN-1- or SKN-F1-')
   if (version === 'F1') return parseFoundingToken(text, root, [last, ...rest].join(''))
+  if (version === 'A1')
+    throw badPart('version', 'this is an access key, which is for clients; a peer joins with the string of skein invite')
   if (version !== '1')
     throw badPart('version', `token version ${version ?? 'none'} is not known here; this skein knows 1, and F1 for founding`)
   if (root.length !== digestLength || !/^[0-9a-z]+$/.test(root))
@@ -94,7 +96,7 @@ export function parseToken(given: string): JoinToken {
 }
 
 /** Restores the token's canonical case, which a QR code or a form may have changed. */
-function inItsCase(token: string): string {
+export function inItsCase(token: string): string {
   return token.toLowerCase().replace(/^[^-]*(-[^-]*)?/, (prefixAndVersion) => prefixAndVersion.toUpperCase())
 }
 
@@ -156,19 +158,9 @@ export function formatJoinString({ token, addresses }: Invitation): string {
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING; `detail.part`: scheme, address, or a part of the token. The message never shows the secret.
  */
 export function parseJoinString(given: string): Invitation {
-  const text = unquoted(given)
-  if (text.slice(0, scheme.length).toLowerCase() !== scheme) {
-    const got = text === '' ? 'nothing' : `something that begins with "${text.slice(0, 8)}"`
-    throw badPart('scheme', `expected ${scheme}TOKEN@host:port[,host:port], got ${got}`)
-  }
-  const at = text.indexOf('@')
-  if (at === -1) throw badPart('address', 'no @ between the token and the addresses')
-  const token = parseToken(text.slice(scheme.length, at))
-  const addresses = text
-    .slice(at + 1)
-    .split(',')
-    .map(readAddress)
-    .map(formatHostPort)
+  const parts = splitJoinString(given)
+  const token = parseToken(parts.token)
+  const addresses = parts.addresses()
   const twice = addresses.find((address, index) => addresses.indexOf(address) !== index)
   // In a list of founders, a duplicate is probably a typo for another address, and founding would wait for that peer.
   if (twice !== undefined && token.seed !== undefined)
@@ -176,8 +168,26 @@ export function parseJoinString(given: string): Invitation {
   return { token, addresses: [...new Set(addresses)] }
 }
 
+/** The addresses are parsed on demand, so that an error in the token is reported first. */
+export function splitJoinString(given: string): { readonly token: string; addresses(): readonly string[] } {
+  const text = unquoted(given)
+  if (text.slice(0, scheme.length).toLowerCase() !== scheme) {
+    const got = text === '' ? 'nothing' : `something that begins with "${text.slice(0, 8)}"`
+    throw badPart('scheme', `expected ${scheme}TOKEN@host:port[,host:port], got ${got}`)
+  }
+  const at = text.indexOf('@')
+  if (at === -1) throw badPart('address', 'no @ between the token and the addresses')
+  const addresses = () =>
+    text
+      .slice(at + 1)
+      .split(',')
+      .map(readAddress)
+      .map(formatHostPort)
+  return { token: text.slice(scheme.length, at), addresses }
+}
+
 /** Strips the white space, byte-order mark or quotes that files and chats add. */
-function unquoted(given: string): string {
+export function unquoted(given: string): string {
   const text = given.trim()
   return /^(["']).*\1$/s.test(text) ? text.slice(1, -1).trim() : text
 }
@@ -189,17 +199,17 @@ function readAddress(text: string): HostPort {
   throw badPart('address', `expected host:port, ${got}`)
 }
 
-function checksumOf(body: string): string {
+export function checksumOf(body: string): string {
   return base36(createHash('sha256').update(body).digest()).slice(-checksumLength)
 }
 
-function base36(bytes: Uint8Array): string {
+export function base36(bytes: Uint8Array): string {
   return BigInt(`0x${Buffer.from(bytes).toString('hex')}`)
     .toString(36)
     .padStart(digestLength, '0')
 }
 
-function hex(text: string): string | undefined {
+export function hex(text: string): string | undefined {
   let value = 0n
   for (const character of text) value = value * 36n + BigInt(alphabet.indexOf(character))
   const digits = value.toString(16).padStart(64, '0')

@@ -32,6 +32,13 @@ export interface Shown {
 export type KeyRecords = (node: string, key: string) => boolean
 export const noRecords: KeyRecords = () => false
 
+/** What a manager knows about access keys. Other peers take no links from them. */
+export interface KeyDesk {
+  /** The certificates that lead from the roots to the anchor with this TLS server name. Undefined for any other name. */
+  chainFor(serverName: string): readonly Uint8Array[] | undefined
+  namespaceOf(fingerprint: string): string | undefined
+}
+
 /** Maximum number of certificates in a presented chain. */
 export const chainMax = 16
 /** Maximum chain depth, which bounds how many rotations a peer can miss. */
@@ -47,6 +54,7 @@ export function identify(
   theirSide: LinkSide,
   nowMs: number,
   isOnRecord: KeyRecords = noRecords,
+  desk?: KeyDesk,
 ): Identity {
   if (certificate === undefined) {
     if (theirSide === 'acceptor' || trust.type === 'pin') throw bad('missing', 'it showed none')
@@ -54,6 +62,11 @@ export function identify(
   }
   const leaf = readCertificate(certificate)
   const { cluster, name } = leaf.subject
+  // No root has issued this certificate, and none of its fields counts. The manager admits the link by the key's record.
+  if (leaf.subject.unit === 'key' && desk !== undefined && theirSide === 'dialler' && trust.type === 'roots') {
+    const namespace = desk.namespaceOf(leaf.fingerprint)
+    return { node: '', role: 'key', cluster: trust.cluster, key: leaf.fingerprint, ...(namespace !== undefined && { namespace }) }
+  }
   const anchor = findAnchor(trust, leaf, chain)
   if (anchor === undefined) {
     // The certificate is unverified, so use its fields only for the error.

@@ -195,6 +195,7 @@ function plainCalls(state: FakeState): PlainCalls {
   return {
     blobs: { put: needsPeers, missing: needsPeers },
     why: needsPeers,
+    access: { create: needsPeers, list: needsPeers, revoke: needsPeers },
     audit: needsPeers,
     namespaces: { create: needsPeers, get: needsPeers, list: needsPeers, update: needsPeers, remove: needsPeers },
     // The fake has no registry, so every tag stays as it is.

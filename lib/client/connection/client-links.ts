@@ -1,13 +1,16 @@
 import { abortable } from '../../base/abort.js'
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { isOneOf, isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { systemClock, systemLookup, systemRandom } from '../../base/system.js'
 import { type DialOptions, evidenceOf, type Link, type LinkPool } from '../../overlay/transport/index.js'
 import {
   Credentials,
+  credentialsOfKey,
+  isAccessString,
   isKeyString,
   type JoinToken,
   makeKeyPair,
+  parseAccessString,
   parseJoinString,
   parseKeyString,
   trustOfToken,
@@ -19,6 +22,10 @@ import { Seeds } from './seeds.js'
 
 /** The dial timeout per address in the first and second pass. Setting up a link takes about five round trips. */
 const [promptMs, patientMs] = [2_000, 10_000]
+/** Several heartbeats, with which a follower learns what is committed. */
+const catchUpMs = 500
+/** A manager refuses a good access key in these ways while it lacks the key's record, or a certificate from a new root. */
+const ofLaggingManager = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_BAD_CERTIFICATE'] as const
 /** Beyond this many addresses, suggestions from workers are ignored. A worker's key may be compromised. */
 const knownMax = 32
 /** A manager that joined more recently than this may be unknown to a client that discovers managers. */
@@ -28,7 +35,7 @@ const discoverEveryMs = 3_000
 interface Target {
   readonly addresses: readonly string[]
   readonly credentials: Credentials
-  /** Undefined for a key string, whose certificate cannot be renewed. */
+  /** Undefined for an access key, and for a key string, whose certificate cannot be renewed. */
   readonly token: JoinToken | undefined
 }
 
@@ -46,6 +53,8 @@ export class ClientLinks implements ManagersInReach {
   #current: Link | undefined
   #dialing: Promise<Link> | undefined
   #turn = 0
+  /** Why the access key has ended. That is final, so no manager is asked again. */
+  #ended: unknown
 
   /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
   constructor(url: string) {
@@ -76,6 +85,7 @@ export class ClientLinks implements ManagersInReach {
   /** Like `any`, without a deadline. */
   async reach(signal: AbortSignal | undefined): Promise<Link> {
     if (this.#current?.isUp === true) return this.#current
+    if (this.#ended !== undefined) throw this.#ended
     // Concurrent callers share one dial. The dial continues if one caller aborts.
     this.#dialing ??= this.#dialShared()
     return signal === undefined ? await this.#dialing : await abortable(this.#dialing, signal, 'dial')
@@ -109,7 +119,7 @@ export class ClientLinks implements ManagersInReach {
     try {
       const link = await this.#dialNext(promptMs)
       // An operator can do little through a worker, so do not reuse that link. The next call searches for a manager again.
-      if (link.identity.role === 'manager' || !this.#isOperator) this.#current = link
+      if (link.identity.role === 'manager' || !this.#needsManager) this.#current = link
       return link
     } finally {
       this.#dialing = undefined
@@ -135,15 +145,24 @@ export class ClientLinks implements ManagersInReach {
           return link
         }
         workers.push(link)
-        if (this.#isOperator) await this.#hear(link)
+        if (this.#needsManager) await this.#hear(link)
         mayAnswerYet ||= !link.isUp
       } catch (error) {
-        last = error
+        if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY') && error.detail.reason !== 'unknown') {
+          closeAll(workers)
+          this.#ended = error
+          throw error
+        }
+        if (!isSkeinError(last, 'ERR_SKEIN_BAD_ACCESS_KEY')) last = error
         // The peer was too slow, or it changed its role and certificate during the request.
         mayAnswerYet ||= evidenceOf(error) === 'silent' || isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
       }
     }
-    if (mayAnswerYet && deadlineMs < patientMs && !signal.aborted && (workers.length === 0 || this.#isOperator)) {
+    if (this.#target.credentials.role === 'key' && deadlineMs < patientMs && isOneOf(last, ofLaggingManager)) {
+      await pause(systemClock, catchUpMs, signal)
+      mayAnswerYet = true
+    }
+    if (mayAnswerYet && deadlineMs < patientMs && !signal.aborted && (workers.length === 0 || this.#needsManager)) {
       closeAll(workers)
       return await this.#dialNext(patientMs)
     }
@@ -153,8 +172,8 @@ export class ClientLinks implements ManagersInReach {
     throw last
   }
 
-  get #isOperator(): boolean {
-    return this.#target.credentials.role === 'operator'
+  get #needsManager(): boolean {
+    return ['operator', 'key'].includes(this.#target.credentials.role)
   }
 
   async #dialOne(address: string, how: Dial): Promise<Link> {
@@ -198,6 +217,10 @@ function targetOf(url: string): Target {
   if (isKeyString(url)) {
     const { own, trust, addresses } = parseKeyString(url)
     return { addresses, credentials: new Credentials({ own, trust }, wallMs), token: undefined }
+  }
+  if (isAccessString(url)) {
+    const key = parseAccessString(url)
+    return { addresses: key.addresses, credentials: new Credentials(credentialsOfKey(key), wallMs), token: undefined }
   }
   const { token, addresses } = parseJoinString(url)
   const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, wallMs)

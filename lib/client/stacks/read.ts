@@ -1,5 +1,5 @@
 /** `stacks.list` and `stacks.get`. A stack has no record: it is whatever carries its label. */
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Call } from '../../contract/call.js'
 import { headOf, invalidOption, withoutRequestId } from '../../contract/call-options.js'
 import type { List } from '../../contract/objects.js'
@@ -34,7 +34,7 @@ export async function getStack(cluster: PlainCalls, name: string, o: Call | unde
   const lists = await Promise.all([
     cluster.services.list(filter, call),
     cluster.configs.list(filter, call),
-    cluster.secrets.list(filter, call),
+    cluster.secrets.list(filter, call).catch(noneForViewer),
     cluster.networks.list(filter, call),
   ])
   const stale = lists.some((list) => list.stale)
@@ -54,6 +54,12 @@ export async function getStack(cluster: PlainCalls, name: string, o: Call | unde
     networks: networks.items,
     stale,
   }
+}
+
+/** A viewer's key may read a stack, but may not list secrets. */
+function noneForViewer(error: unknown): List<never> {
+  if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.role === 'viewer') return { items: [], version: 0, stale: false }
+  throw error
 }
 
 function summaryOf(name: string, services: readonly Service[]): StackSummary {

@@ -24,7 +24,10 @@ export const peerMethods: Readonly<Record<string, Method>> = {
   'join.join': { scopes: { newcomer: 'any' } },
   'join.meet': { scopes: { newcomer: 'any' } },
   'join.credential': { scopes: { ...peers, newcomer: 'any' } },
-  'join.managers': { scopes: { ...accesses.everybody, newcomer: 'any', returning: 'any', demoted: 'any' }, alsoAsks: 'anybody' },
+  'join.managers': {
+    scopes: { ...accesses.everybody, key: 'any', newcomer: 'any', returning: 'any', demoted: 'any' },
+    alsoAsks: 'anybody',
+  },
   'join.renew': { scopes: { manager: 'own', worker: 'own', returning: 'own', demoted: 'own' }, lane: 'upkeep' },
   'join.trust': { scopes: { ...peers, returning: 'any', demoted: 'any' }, lane: 'upkeep' },
 

@@ -1,6 +1,8 @@
 /** The verbs about the cluster itself: status, join tokens and the certificate authority. */
 import type { authorityVerbs } from '../../contract/authority.js'
+import { homeOf } from '../../contract/principal.js'
 import type { statusVerbs } from '../../contract/status.js'
+import { namespaceOf } from '../../model/namespace.js'
 import type { Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
@@ -16,8 +18,9 @@ export function clusterHandlers(
       await once(context, () => world.rotateToken(role, context.requestId))
       return world.invite(role)
     },
-    'ca.show': async () => {
-      const routes = world.routeCertificates()
+    'ca.show': async (_, { principal }) => {
+      const home = homeOf(principal)
+      const routes = world.routeCertificates().filter((each) => home === undefined || namespaceOf(each) === home)
       return { ...world.authority(), ...(routes.length > 0 && { routes }) }
     },
     'ca.rotate': async (_, context) => {

@@ -15,11 +15,14 @@ import {
   unknownOutcome,
   type Verb,
 } from '../../contract/control.js'
+import type { Principal } from '../../contract/principal.js'
 import type { Status } from '../../contract/status.js'
 import { defaultNamespace, type Sight } from '../../model/namespace.js'
+import { refusalOfKey } from '../../store/nouns/access-key/queries.js'
 import { findNamespace } from '../../store/nouns/namespace/queries.js'
 import { Auditor } from '../audit/auditor.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
+import { censorOf } from './censor.js'
 import { handlerTable } from './handler-table.js'
 import type { CallContext, Handlers, StreamContext } from './handlers.js'
 import { requestIdIn, sightOf } from './sight.js'
@@ -153,8 +156,10 @@ export class ControlServer implements ControlCaller {
   }
 
   #handle<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    const handler = this.#handlers[verb] as (params: Params<V>, context: CallContext) => Promise<Result<V>>
+    const whole = this.#handlers[verb] as (params: Params<V>, context: CallContext) => Promise<Result<V>>
     const principal = head.principal ?? { role: 'manager', node: head.by }
+    const censor = this.#admit(verb, principal)
+    const handler: typeof whole = censor === undefined ? whole : (...call) => whole(...call).then(censor)
     const sight = sightOf(principal, head.namespace, verb)
     const audit = this.audit.entryOfChange(verb, params, { principal, namespace: sight.namespace })
     const context = { ...head, ...sight, principal, audit, isNamespaceNamed: head.namespace !== undefined }
@@ -162,6 +167,19 @@ export class ControlServer implements ControlCaller {
       this.audit.before(verb, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
     if (sight.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)
     return this.#handleInNamespace(verb, head, sight, (requestId) => handle({ ...context, requestId }))
+  }
+
+  /**
+   * Checks an access key again where the handler runs, because a follower may not know of a revocation yet.
+   * @returns What the key's answers must pass through. @throws {SkeinError} ERR_SKEIN_BAD_ACCESS_KEY
+   */
+  #admit<V extends AnyVerb>(verb: V, principal: Principal): ((answer: Result<V>) => Result<V>) | undefined {
+    if (principal.key === undefined) return undefined
+    const { store, clock } = this.#world
+    const refusal = refusalOfKey(store.view(), principal.key.id, clock.wallMs())
+    // A new leader may not have applied the key yet, for which the follower vouches.
+    if (refusal !== undefined && refusal.detail.reason !== 'unknown') throw refusal
+    return censorOf(verb, principal, () => store.view())
   }
 
   async #handleInNamespace<T>(
@@ -228,8 +246,10 @@ export class ControlServer implements ControlCaller {
     if (namespace !== defaultNamespace && this.#world.store.view().namespace(namespace) === undefined)
       await this.#awaitNamespace(namespace)
     const context = { ...sight, signal, principal }
+    const censor = this.#admit(verb, principal)
     await this.audit.before(verb, params, context)
-    yield* handler(params, context)
+    if (censor === undefined) return yield* handler(params, context)
+    for await (const item of handler(params, context)) yield censor(item)
   }
 
   /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */

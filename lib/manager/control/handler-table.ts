@@ -3,6 +3,7 @@
 import type { AnyVerb } from '../../contract/control.js'
 import { checkHosts } from '../engines/check-hosts.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
+import { accessHandlers } from './access.js'
 import { auditHandlers } from './audit.js'
 import { backup } from './backup.js'
 import { blobHandlers } from './blobs.js'
@@ -43,6 +44,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
       endpoints: (id) => world.endpoints(id),
     })
   return {
+    ...accessHandlers(world, { submit, once }),
     ...clusterHandlers(world, { submit, once }),
     ...nodeHandlers({
       clock: world.clock,

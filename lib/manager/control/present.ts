@@ -111,16 +111,22 @@ export function withOwnTasks(node: Node, principal: Principal): Node {
   return { ...node, drain: { ...node.drain, stopped: own.map((name) => name.slice(prefix.length)) } }
 }
 
-export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
+/** Sums up the tasks on a node, of the services that count. */
+export function reservationsOf(view: View, node: string, counts = (_service: string) => true): Pick<Node, 'reserved' | 'tasks'> {
   let cpuNanos = 0
   let memoryBytes = 0
   let tasks = 0
-  for (const { service, specVersion, meantToRun } of view.sharesOfNode(node.id)) {
+  for (const { service, specVersion, meantToRun } of view.sharesOfNode(node)) {
+    if (!counts(service)) continue
     const reserve = view.spec(service, specVersion)?.task.reserve
     cpuNanos += (reserve?.cpuNanos ?? 0) * meantToRun
     memoryBytes += (reserve?.memoryBytes ?? 0) * meantToRun
     tasks += meantToRun
   }
+  return { reserved: { cpus: cpuNanos / 1e9, memoryBytes }, tasks }
+}
+
+export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
   return {
     id: node.id,
     name: node.name,
@@ -138,8 +144,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
     address: node.address,
     labels: node.labels,
     description: node.description,
-    reserved: { cpus: cpuNanos / 1e9, memoryBytes },
-    tasks,
+    ...reservationsOf(view, node.id),
     load: facts.load(node.id),
   }
 }

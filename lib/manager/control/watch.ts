@@ -2,6 +2,7 @@
 
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
+import { authorizeKey } from '../../contract/authorize.js'
 import type { Params } from '../../contract/control.js'
 import type { Change, Kind } from '../../contract/watch.js'
 import type { KeyValue } from '../../model/kv.js'
@@ -15,12 +16,17 @@ import type { StreamContext } from './handlers.js'
 import { presentKeyChange, presentNetwork, presentNode, presentService, presentTask, withOwnTasks } from './present.js'
 import type { ControlWorld } from './world.js'
 
+const allKinds: readonly Kind[] = ['service', 'task', 'node', 'network', 'kv']
+
 export async function* watch(
   world: ControlWorld,
   { kinds, prefix, since }: Params<'watch'>,
   { signal, ...sight }: StreamContext,
 ): AsyncGenerator<Change> {
-  const wanted: readonly Kind[] = kinds ?? ['service', 'task', 'node', 'network', 'kv']
+  const refusalFor = (kind: Kind) =>
+    authorizeKey(sight.principal, 'watch', kind === 'kv' ? 'coordinator' : 'viewer', `watch the kind ${kind}`)
+  const wanted = kinds ?? allKinds.filter((kind) => refusalFor(kind) === undefined)
+  for (const refusal of wanted.map(refusalFor)) if (refusal !== undefined) throw refusal
   const changes = world.store.watch({
     kinds: wanted,
     prefix,

@@ -66,6 +66,8 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
     head: StreamHead,
   ): AsyncIterable<Result<V>>
   invite(role: NodeRole): string
+  /** This manager's own address comes first. */
+  managerAddresses(): readonly string[]
   rotateToken(role: NodeRole, requestId: string): Promise<void>
   authority(): CertificateAuthority
   rotateRoot(requestId: string): Promise<void>

@@ -15,14 +15,16 @@ export function joinStringFor(
 ): string {
   if (cluster === undefined)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
-  const own = managers.filter(({ node }) => node === self.node)
-  const others = managers.filter(({ node }) => node !== self.node)
   return formatJoinString({
     token: {
       role,
       root: digestOf(issuingRoot(cluster.access).certificate),
       secret: tokenSecret(cluster.access, { cluster: cluster.id, dataKey: self.dataKey }, role),
     },
-    addresses: [...own, ...others].map(({ address }) => address),
+    addresses: addressesFor(managers, self.node),
   })
+}
+
+export function addressesFor(managers: readonly ManagerAddress[], self: string): readonly string[] {
+  return managers.toSorted((a, b) => Number(b.node === self) - Number(a.node === self)).map(({ address }) => address)
 }

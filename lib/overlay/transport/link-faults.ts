@@ -166,6 +166,10 @@ class FaultyConnection implements Connection {
     return this.#inner.shown
   }
 
+  get serverName(): string | undefined {
+    return this.#inner.serverName
+  }
+
   get binding(): Uint8Array {
     return this.#inner.binding
   }

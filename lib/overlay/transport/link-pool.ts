@@ -124,7 +124,7 @@ export class LinkPool implements AsyncDisposable {
       ...(host.authorize && { authorize: host.authorize }),
       ...(host.refuseToAsk && { refuseToAsk: host.refuseToAsk }),
       credentials: host.credentials,
-      admit: (identity, process, version) => this.#admission.refusal(identity, process) ?? host.admit(identity, process, version),
+      admit: (identity, process, ...rest) => this.#admission.refusal(identity, process) ?? host.admit(identity, process, ...rest),
       onRaftFrame: (from, frame) => host.onRaftFrame(from, frame),
       onMessage: (channel, from, message) => this.#listeners.get(channel)?.(from, message),
     }
@@ -290,6 +290,11 @@ export class LinkPool implements AsyncDisposable {
   /** The main link to each linked peer. */
   get links(): readonly Link[] {
     return [...this.#links.values()]
+  }
+
+  /** All links that are up and whose other end has this role. */
+  linksOfRole(role: LinkRole): readonly Link[] {
+    return [...this.#open].filter((link) => link.isUp && link.identity.role === role)
   }
 
   /** The main link to this peer, if it is up. */

@@ -19,7 +19,7 @@ export interface LinkHost {
   /** The local certificate and trusted roots, read when a link starts. */
   readonly credentials: Credentials
   /** The final admission check, after authentication. A returned error refuses the link and is sent to the other end. */
-  admit(identity: Identity, instance: string, version: number): SkeinError | undefined
+  admit(identity: Identity, instance: string, version: number, remote: string): SkeinError | undefined
   readonly handlers: RpcHandlers
   /** Decides which role may call which method. Default: `contract/authorize`. */
   readonly authorize?: typeof authorize
@@ -467,18 +467,19 @@ function numbered(type: number, number: number): Uint8Array {
 
 function selfOf({ host, options, instance, connection, side, purpose, meant }: LinkWorld): Self {
   const { credentials } = host
-  const { certificate } = connection
+  const { certificate, serverName } = connection
+  const anchored = side === 'acceptor' && serverName !== undefined ? credentials.keyDesk?.chainFor(serverName) : undefined
   return {
     node: host.node,
     role: credentials.role,
     versions: options.versions,
     instance,
     purpose,
-    chain: credentials.chain,
+    chain: anchored ?? credentials.chain,
     remote: connection.remote,
     meant,
     identify: (chain) => credentials.identify({ certificate, chain }, side === 'dialler' ? 'acceptor' : 'dialler'),
-    admit: (identity, process, version) => host.admit(identity, process, version),
+    admit: (identity, process, version) => host.admit(identity, process, version, connection.remote),
   }
 }
 

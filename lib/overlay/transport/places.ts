@@ -45,12 +45,12 @@ export class Places {
     }
     const held = this.#heldBy.get(holderOf(identity)) ?? 0
     if (held < this.#limit) return undefined
-    const limit = `links of one ${isClient(identity) ? 'certificate' : 'node'}`
+    const limit = `links of one ${identity.namespace ? 'namespace' : isClient(identity) ? 'certificate' : 'node'}`
     return new SkeinError('ERR_SKEIN_BUSY', `this peer holds ${held} ${limit} already`, { limit })
   }
 }
 
-/** Nodes are counted by id, because a node can get any number of new keys. */
-function holderOf({ node, key }: Identity): string {
-  return node || key
+/** Nodes are counted by id and access keys by namespace, because a node and a tenant can get many new keys. */
+function holderOf({ node, key, namespace }: Identity): string {
+  return namespace === undefined ? node || key : `namespace ${namespace}`
 }

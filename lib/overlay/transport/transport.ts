@@ -36,6 +36,8 @@ export interface Connection {
   readonly certificate: Uint8Array | undefined
   /** DER of the certificate that this end showed; undefined when it showed none. */
   readonly shown: Uint8Array | undefined
+  /** The TLS server name that the dialler asked for. Only the holder of an access key needs it to be known. */
+  readonly serverName?: string | undefined
   /** The channel binding: keying material known only to the two ends. A proof over it is invalid on any other connection. */
   readonly binding: Uint8Array
   /** Bytes taken by `send` that have not left this process yet. */
@@ -86,10 +88,13 @@ export interface Transport {
 /** The error for a listener that rejects our server name, which means that it has none of our cluster's roots. */
 export function strange(
   address: string,
-  { cluster, serverName }: Credentials,
+  { cluster, serverName, role }: Credentials,
   cause?: unknown,
 ): SkeinError<'ERR_SKEIN_OTHER_CLUSTER'> {
-  const words = `${address} answers, but not as a peer of ${cluster === undefined ? 'the cluster of this join string' : `cluster ${cluster}`}: it belongs to another one (or the root was rotated long ago: take the join string again)`
+  const words =
+    role === 'key'
+      ? `${address} answers, but not as a manager that knows this access key: it is a worker or of another cluster, or the key was made after the backup that was restored; check the addresses after the @`
+      : `${address} answers, but not as a peer of ${cluster === undefined ? 'the cluster of this join string' : `cluster ${cluster}`}: it belongs to another one (or the root was rotated long ago: take the join string again)`
   return new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: cluster ?? serverName, theirs: 'unknown' }, { cause })
 }
 

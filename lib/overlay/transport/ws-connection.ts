@@ -13,6 +13,7 @@ export class WsConnection implements Connection {
   readonly certificate: Uint8Array | undefined
   readonly shown: Uint8Array | undefined
   readonly binding: Uint8Array
+  readonly serverName: string | undefined
   readonly #socket: WebSocket
   readonly #tls: TLSSocket
   #user: ConnectionUser | undefined
@@ -27,6 +28,7 @@ export class WsConnection implements Connection {
     this.certificate = tls.getPeerX509Certificate()?.raw
     this.shown = tls.getX509Certificate()?.raw
     this.binding = tls.exportKeyingMaterial(bindingBytes, bindingLabel, Buffer.alloc(0))
+    this.serverName = (tls as { servername?: string | false }).servername || undefined
     this.#socket = socket
     this.#tls = tls
     // Pause until `open` supplies a receiver.

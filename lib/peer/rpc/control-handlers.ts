@@ -1,11 +1,14 @@
 /** Brings the verbs that arrive on links to the gate. */
+
+import { SkeinError } from '../../base/errors.js'
 import { authorize, isControl, methodOf } from '../../contract/authorize.js'
 import { isStream, type StreamVerb, traitsOf, unknownOutcome, type Verb, verbNames } from '../../contract/control.js'
 import { callEnvelopeSchema, principalOf, streamEnvelopeSchema } from '../../contract/envelope.js'
 import type { Gate } from '../../manager/control/gate.js'
 import type { Manager } from '../../manager/index.js'
+import type { KeyHolder } from '../../model/access-key.js'
 import type { RpcHandler } from '../../overlay/transport/index.js'
-import { outdatedClient } from '../../security/index.js'
+import { type Identity, outdatedClient } from '../../security/index.js'
 import { read } from './read-parameters.js'
 
 export interface ControlHandlerWorld {
@@ -19,9 +22,9 @@ export function installControlHandlers(handlers: Map<string, RpcHandler>, world:
     handlers.set(methodOf(verb), isStream(verb) ? streamHandler(verb, world) : callHandler(verb, world))
 }
 
-/** Leaves the verbs of workers and apps to the gate, which refuses the same calls, and records that in the audit trail. */
+/** Leaves the verbs of workers, apps and access keys to the gate, which refuses the same calls, and records that in the audit trail. */
 export const authorizeOnLink: typeof authorize = (role, method) =>
-  isControl(method) && (role === 'worker' || role === 'app') ? 'any' : authorize(role, method)
+  isControl(method) && (role === 'worker' || role === 'app' || role === 'key') ? 'any' : authorize(role, method)
 
 function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHandler {
   const traits = traitsOf(verb)
@@ -36,7 +39,7 @@ function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHan
       requestId,
       deadlineMs,
       namespace,
-      principal: principalOf(identity, link.remote, envelope),
+      principal: principalOf(identity, link.remote, envelope, keyOf(identity, manager())),
       ...(signal && { signal }),
     }
     const answer = await gate.call(forwarded ? 'forwarded' : 'link', verb, params, head)
@@ -50,10 +53,19 @@ function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHan
   }
 }
 
-function streamHandler(verb: StreamVerb, { gate }: ControlHandlerWorld): RpcHandler {
+/** The control server checks whether the key has ended. @throws {SkeinError} ERR_SKEIN_STOPPED, ERR_SKEIN_BAD_ACCESS_KEY */
+function keyOf({ role, key }: Identity, manager: Manager | undefined): KeyHolder | undefined {
+  if (role !== 'key') return undefined
+  if (manager === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'this peer is no longer a manager', { what: 'manager' })
+  const holder = manager.keyLinks.holder(key)
+  if (holder === undefined) throw manager.keyLinks.refusal(key)
+  return holder
+}
+
+function streamHandler(verb: StreamVerb, { gate, manager }: ControlHandlerWorld): RpcHandler {
   return (value, { identity, link, signal }) => {
     const envelope = read(streamEnvelopeSchema, value)
-    const principal = principalOf(identity, link.remote, envelope)
+    const principal = principalOf(identity, link.remote, envelope, keyOf(identity, manager()))
     return gate.stream(envelope.forwarded ? 'forwarded' : 'link', verb, envelope.params, signal, {
       principal,
       namespace: envelope.namespace,

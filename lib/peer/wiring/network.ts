@@ -1,6 +1,6 @@
 /** Start-up steps that connect a peer to the others: links, address, gossip, membership and ingress. */
 
-import type { SkeinError } from '../../base/errors.js'
+import { SkeinError } from '../../base/errors.js'
 import { systemRandom } from '../../base/system.js'
 import { Shelf } from '../../blobs/index.js'
 import { Ingress } from '../../ingress/index.js'
@@ -60,7 +60,7 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
   const host = {
     node: peer.id,
     credentials: peer.ownKeys().credentials,
-    admit: (identity: Identity, _process: string, version: number) => admit(peer, identity, version),
+    admit: (identity: Identity, _process: string, version: number, remote: string) => admit(peer, identity, version, remote),
     handlers: peer.handlers,
     authorize: authorizeOnLink,
     onRaftFrame: (from: string, whole: Uint8Array) => onRaftFrame(peer, from, whole),
@@ -69,7 +69,11 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
   return await openPool(listen, peer.known().role, host, options)
 }
 
-function admit(peer: PeerState, identity: Identity, version: number): SkeinError | undefined {
+function admit(peer: PeerState, identity: Identity, version: number, remote: string): SkeinError | undefined {
+  if (identity.role === 'key') {
+    if (peer.manager !== undefined) return peer.manager.keyLinks.admit(identity.key, remote)
+    return new SkeinError('ERR_SKEIN_STOPPED', 'only a running manager takes access keys', { what: 'manager' })
+  }
   return peer.manager === undefined ? peer.ownKeys().admit(identity.node) : peer.manager.admit(identity, version)
 }
 

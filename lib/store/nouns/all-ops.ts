@@ -1,4 +1,5 @@
 /** Every file of operations, one a line. `store/command` derives the type `Op` and the codec of the log from this list. */
+export { accessKeyOps } from './access-key/ops.js'
 export { auditOps } from './audit/ops.js'
 export { blobOps } from './blob/ops.js'
 export { clusterOps } from './cluster/ops.js'

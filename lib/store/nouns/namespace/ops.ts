@@ -9,6 +9,7 @@ import { anything, natural, optional, type Reader, record, string } from '../../
 import { labelChange, mergeLabels } from '../../labels.js'
 import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
+import { revokeKey } from '../access-key/ops.js'
 import { forgetBlobsIn } from '../blob/ops.js'
 import { changeSettings } from './change.js'
 import { contentsOf, findNamespace } from './queries.js'
@@ -62,6 +63,7 @@ export const namespaceOps = {
     const { leases } = draft.tables
     for (const lease of leases.ofTenant(name)) draft.write({ kind: 'lease', key: lease.id, record: undefined })
     for (const duty of leases.dutiesIn(name)) draft.write({ kind: 'duty', key: nameKey(duty), record: undefined })
+    for (const key of [...draft.tables.accessKeysIn(name)]) revokeKey(draft, key)
     draft.write({ kind: 'network', key: id, record: undefined })
     draft.write({ kind: 'namespace', key: name, record: undefined })
   }),

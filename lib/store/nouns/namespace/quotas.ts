@@ -33,6 +33,7 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
   volumes: { unit: 'count', default: 500, used: (view, name) => view.volumeCountOf(view.namespace(name)?.id ?? '') },
   // Let's Encrypt takes 300 orders of one account in three hours.
   acmeOrders: { unit: 'count', default: 20 },
+  accessKeys: { unit: 'count', default: 100, used: (view, name) => view.accessKeyCountIn(name) },
   secrets: { unit: 'count', default: 500, used: (view, name) => sum(view.secretsIn(name), () => 1) },
   secretBytes: {
     unit: 'bytes',

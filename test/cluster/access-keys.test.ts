@@ -1,0 +1,157 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
+import { type Client, connect, type Peer, restoreBackup, writeBackup } from '../../lib/index.js'
+import { parseAccessString } from '../../lib/security/index.js'
+import { eventually, freshDir, startPeer, type Teardown } from './support.js'
+
+const refused = (reason: string) => ({
+  code: 'ERR_SKEIN_BAD_ACCESS_KEY',
+  detail: { reason },
+  message: /admin.* skein access create/,
+})
+const at = (key: string, { address }: Pick<Peer, 'address'>): string => `${key.split('@')[0]}@${address}`
+
+async function open(t: Teardown, key: string): Promise<Client> {
+  const client = await connect(key, { logger: silentLogger })
+  t.teardown(() => client.stop())
+  return client
+}
+
+async function drain(items: AsyncIterable<unknown>): Promise<void> {
+  for await (const _ of items);
+}
+
+t.jobs = 3
+
+t.test('a key works on every manager and after the leader’s death, until it is revoked', async (t) => {
+  const first = await startPeer(t, { dir: freshDir(t) })
+  const join = await first.invite('manager')
+  const [second, third] = [await startPeer(t, { dir: freshDir(t), join }), await startPeer(t, { dir: freshDir(t), join })]
+  const worker = await startPeer(t, { join: await first.invite('worker') })
+  await eventually('three voters', async () => (await first.clusterStatus()).quorum.voters === 3)
+  await first.namespaces.create({ name: 'shop' })
+  const make = (name: string) => second.access.create({ name, role: 'deployer', namespace: 'shop' })
+  const [ci, kept] = await Promise.all([make('ci'), make('kept')])
+  t.equal(parseAccessString(ci.key).anchor, parseAccessString(kept.key).anchor)
+  await t.rejects(make('ci'), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
+  await t.rejects(connect(at(ci.key, worker)), { message: /not as a manager that knows this access key/ })
+
+  const ends: Promise<unknown>[] = []
+  const clients = await Promise.all([first, second, third].map((peer) => open(t, at(ci.key, peer))))
+  for (const [index, client] of clients.entries()) {
+    await client.configs.create({ name: `c${index}`, data: 'x' })
+    const changes = client.watch()[Symbol.asyncIterator]()
+    await changes.next()
+    const messages = client.subscribe('news')
+    await messages.ready
+    const { signal } = await client.locks.acquire(`lock-${index}`)
+    const lost = new Promise<Error>((resolve) => signal.addEventListener('abort', () => resolve(signal.reason)))
+    ends.push(
+      t.rejects(drain({ [Symbol.asyncIterator]: () => changes }), refused('revoked')),
+      t.rejects(drain(messages), refused('revoked')),
+    )
+    ends.push(t.resolveMatch(lost, { message: /key shop\/ci was revoked/ }))
+  }
+  const used = await eventually('a use', async () => (await first.access.list()).items.find(({ lastUsedAt }) => lastUsedAt))
+  t.match(used, { name: 'ci', namespace: 'shop', role: 'deployer', reach: 'namespace', createdBy: second.name })
+  t.equal((used.lastUsedAt as Date).getTime() % 3_600_000, 0)
+
+  await third.access.revoke('ci')
+  for (const client of clients) await t.rejects(client.services.list(), refused('revoked'))
+  await Promise.all(ends)
+  await eventually('the refusal in the trail', async () => {
+    for await (const { by, action, namespace } of first.audit())
+      if (by === 'key shop/ci' && action === 'connect') return namespace === 'shop'
+    return false
+  })
+
+  const survivor = await open(t, kept.key)
+  const peers = [first, second, third]
+  const leader = await eventually('a leader', async () => peers.find((peer) => peer.status().leading))
+  await leader.stop()
+  await eventually('a write', () => survivor.configs.create({ name: 'after', data: 'x' }, { requestId: 'after' }))
+  await t.rejects(connect(ci.key), refused('revoked'))
+})
+
+t.test('keys outlast a rotation of the root and a restore, and no file has them', async (t) => {
+  const [dir, files] = [freshDir(t), freshDir(t)]
+  const old = await startPeer(t, { dir })
+  await old.namespaces.create({ name: 'shop' })
+  const admin = await old.access.create({ name: 'root', role: 'admin' })
+  const gone = await old.access.create({ name: 'gone', role: 'viewer', namespace: 'shop' })
+  await old.access.revoke(gone.id)
+  const client = await open(t, admin.key)
+  await client.ca.rotate()
+  await eventually('the rotation’s end', async () => (await client.ca.show()).roots[1]?.state === 'retired')
+  const later = await (await eventually('a new link', () => open(t, admin.key))).access.create({
+    name: 'later',
+    role: 'coordinator',
+    namespace: 'shop',
+  })
+  t.not(parseAccessString(later.key).anchor, parseAccessString(admin.key).anchor, 'a new root has a new anchor')
+
+  const file = join(files, 'backup')
+  await writeBackup(file, old.backup({ passphrase: 'a passphrase' }))
+  const unsaved = await old.access.create({ name: 'unsaved', role: 'viewer' })
+  await old.stop()
+  const secret = Buffer.from(parseAccessString(admin.key).secret)
+  const stored = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((each) => each.isFile())
+  t.same(
+    stored.filter((each) => readFileSync(join(each.parentPath, each.name)).includes(secret)),
+    [],
+  )
+
+  const fresh = await startPeer(t, {
+    dir: (await restoreBackup(file, { dir: join(files, 'new'), passphrase: 'a passphrase' })).dir,
+  })
+  const { items } = await (await open(t, at(admin.key, fresh))).access.list()
+  t.match(items, { length: 2, 0: { name: 'root', reach: 'cluster' }, 1: { name: 'later', namespace: 'shop' } })
+  await (await open(t, at(later.key, fresh))).kv.get('any')
+  await t.rejects(connect(at(gone.key, fresh)), refused('revoked'))
+  await t.rejects(connect(at(unsaved.key, fresh)), refused('unknown'))
+})
+
+t.test('an admin of a namespace manages its own keys only, and keys end with time or with their namespace', async (t) => {
+  const peer = await startPeer(t, {})
+  await peer.namespaces.create({ name: 'shop', quota: { accessKeys: 2 } })
+  await peer.access.create({ name: 'root', role: 'admin' })
+  t.match(await peer.access.create({ name: 'ci', role: 'deployer' }), { reach: 'namespace', warning: /as good as an admin/ })
+  const boss = await peer.namespace('shop').access.create({ name: 'boss', role: 'admin' }, { requestId: 'once' })
+  t.equal(boss.warning, undefined)
+  await t.rejects(peer.namespace('shop').access.create({ name: 'boss', role: 'admin' }, { requestId: 'once' }), {
+    code: 'ERR_SKEIN_ALREADY_EXISTS',
+    message: /cannot be shown again/,
+  })
+
+  const shop = await open(t, boss.key)
+  t.match(await shop.access.create({ name: 'ci', role: 'admin' }), {
+    namespace: 'shop',
+    reach: 'namespace',
+    createdBy: 'key shop/boss',
+  })
+  await t.rejects(shop.access.create({ name: 'x', role: 'viewer' }), { code: 'ERR_SKEIN_OVER_QUOTA' })
+  await t.rejects(shop.access.create({ name: 'x', role: 'admin', namespace: 'default' }), { code: 'ERR_SKEIN_FORBIDDEN' })
+  await t.rejects(shop.access.revoke('root'), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await t.rejects(peer.access.revoke('ci'), { code: 'ERR_SKEIN_AMBIGUOUS', message: /default, shop|shop, default/ })
+  await shop.access.revoke('ci')
+
+  const ofDefault = await open(t, (await peer.access.create({ name: 'less', role: 'admin', namespace: 'default' })).key)
+  t.same(
+    (await ofDefault.access.list()).items.map(({ name }) => name),
+    ['ci', 'less'],
+  )
+  await t.rejects(ofDefault.access.revoke('root'), { code: 'ERR_SKEIN_NOT_FOUND' })
+
+  const brief = await shop.access.create({ name: 'brief', role: 'viewer', expiresInMs: 1_500 })
+  await t.rejects(
+    open(t, brief.key).then((client) => drain(client.watch())),
+    refused('expired'),
+  )
+
+  await peer.namespaces.remove('shop')
+  await peer.namespaces.create({ name: 'shop' })
+  await t.rejects(shop.services.list(), refused('revoked'))
+  t.same((await peer.namespace('shop').access.list()).items, [])
+})

@@ -1,0 +1,196 @@
+/** Tries every verb and stream with every role of an access key, in its own namespace and against another. */
+import '../support/short-watch.js'
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { inspect } from 'node:util'
+import t from 'tap'
+import { systemClock, systemRandom } from '../../lib/base/system.js'
+import { ClientLinks } from '../../lib/client/connection/client-links.js'
+import { LinkCaller } from '../../lib/client/connection/link-caller.js'
+import { ManagerChoice } from '../../lib/client/connection/manager-choice.js'
+import { type AnyVerb, isStream, type Result, traitsOf, verbNames } from '../../lib/contract/control.js'
+import { type Change, type Cluster, connect, inlineDriver, type KeyRole } from '../../lib/index.js'
+import { keyRoles } from '../../lib/model/access-key.js'
+import { freePorts, startPeer } from './support.js'
+import { sampleOf } from './verb-samples.js'
+
+const [viewer, coordinator, deployer, admin] = keyRoles
+
+/** The table of docs/guides/access.md, written down apart from the declarations. The first match counts. */
+const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s admin' | 'no key'])[] = [
+  [/^(images\.(credentials|progress)|volumes\.admit|blobs\.locate|access\.used|audit\.report)$/, 'no key'],
+  [/^(status|watch|namespaces\.(get|list))$/, keyRoles],
+  [/^(logs|events\.list|routes\.why|rollouts\.versions|configs\.list|tasks\.(stats|why))$/, [viewer, deployer, admin]],
+  [/^(services|tasks|networks|nodes)\.(get|list|endpoints)$/, [viewer, deployer, admin]],
+  [/^(invite|backup|(tokens|ca|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
+  [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
+  [/^(lease|(kv|leases|claims|runs|duties|topics|machines)\.\w+)$/, [coordinator, deployer, admin]],
+  [/^(services|rollouts|routes|tasks|secrets|configs|networks|volumes|images|builds|blobs)\.\w+$/, [deployer, admin]],
+]
+const rightsOf = (verb: AnyVerb) => rights.find(([pattern]) => pattern.test(verb))?.[1]
+
+const serve = async ({ signal }: { readonly signal: AbortSignal }) => void (await once(signal, 'abort'))
+const peer = await startPeer(t, { drivers: [inlineDriver({ functions: { serve } })] })
+const since = (await peer.services.list()).version
+
+/** Every object has `name` in its name and in its data. Returns all that refers to them. */
+async function populate(cluster: Cluster, name: string): Promise<readonly string[]> {
+  const [data, [port = 0]] = [`${name}-hush`, await freePorts(1)]
+  const made = [
+    await cluster.secrets.create({ name, data }),
+    await cluster.configs.create({ name, data }),
+    await cluster.networks.create({ name }),
+    await cluster.access.create({ name, role: 'viewer' }),
+  ]
+  const task = { driver: 'inline', command: ['serve'], env: { A: data }, payload: data, resources: { reserve: { cpus: 0.01 } } }
+  const spec = { name, task, update: { monitorMs: 0 }, routes: [{ host: `${name}.test`, port }] }
+  const { id, version } = await cluster.services.create(spec)
+  await cluster.services.replace(id, { ...spec, task: { ...task, env: { B: data } } }, version, { wait: true })
+  await cluster.kv.put(name, data)
+  await cluster.locks.acquire(name)
+  return [...made.map((each) => each.id), id, `${id}.1.1`]
+}
+
+for (const name of ['shop', 'rival']) await peer.namespaces.create({ name, allow: ['all'], hosts: [`${name}.test`] })
+await populate(peer.namespace('shop'), 'shop')
+const foreign = { rival: await populate(peer.namespace('rival'), 'rival'), default: await populate(peer, 'olden') }
+const marks = new RegExp(['rival', 'olden', ...Object.values(foreign).flat()].join('|'))
+
+async function keyOf(role: KeyRole, namespace: string | undefined): Promise<string> {
+  return (await peer.access.create({ name: `the-${role}`, role, namespace })).key
+}
+
+function callerOf(key: string): LinkCaller {
+  const links = new ClientLinks(key)
+  t.teardown(() => links.stop())
+  return new LinkCaller({ clock: systemClock, random: systemRandom, choice: new ManagerChoice(links), stopping: links.stopping })
+}
+
+const tenants = await Promise.all(
+  keyRoles.map(async (role) => {
+    const key = await keyOf(role, 'shop')
+    return { role, key, caller: callerOf(key) }
+  }),
+)
+
+/** The error's code, or `answered`, and all that the caller has learned. */
+async function attempt(caller: LinkCaller, verb: AnyVerb, params: unknown, namespace?: string) {
+  const shown = (value: unknown) =>
+    inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null }) +
+    JSON.stringify(value, (_, each) => (each instanceof Uint8Array ? Buffer.from(each).toString() : each))
+  try {
+    if (!isStream(verb)) {
+      const head = { requestId: randomUUID(), deadlineMs: 30_000, namespace }
+      const answer = await caller.call(verb, params as never, head)
+      // The trail also has these attempts, with the names that they have sent.
+      const ofOthers = () => (answer as Result<'audit.list'>).items.filter(({ by }) => !by.startsWith('key shop/'))
+      return { code: 'answered', text: shown(verb === 'audit.list' ? ofOthers() : answer) }
+    }
+    for await (const item of caller.stream(verb, params as never, undefined, { namespace }))
+      return { code: 'answered', text: shown(item) }
+    return { code: 'answered', text: '' }
+  } catch (error) {
+    const { code, message, detail } = error as { code: string; message: string; detail: unknown }
+    return { code, text: message + shown(detail) }
+  }
+}
+
+async function stateOf(cluster: Cluster): Promise<unknown> {
+  const lists = [cluster.services.list(), cluster.secrets.list(), cluster.configs.list(), cluster.networks.list()]
+  const facts = (item: object) => ('spec' in item ? item.spec : item)
+  return [
+    ...(await Promise.all(lists)).map(({ items }) => items.map(facts)),
+    [await cluster.kv.get('rival'), await cluster.kv.get('olden')],
+    (await cluster.access.list()).items.map(({ id }) => id),
+  ]
+}
+
+t.test('every verb has a line in the table of rights', async (t) => {
+  t.same(
+    verbNames.filter((verb) => rightsOf(verb) === undefined),
+    [],
+  )
+})
+
+t.test('a watch shows each role its own kinds, and a viewer no values', async (t) => {
+  const last = await peer.namespace('shop').kv.put('last', 'x')
+  await peer.namespace('shop').networks.create({ name: 'last' })
+  await peer.nodes.label(peer.id, { last: 'x' })
+  for (const { role, key } of tenants) {
+    await using client = await connect(key)
+    const changes: Change[] = []
+    for await (const change of client.watch({ since })) {
+      changes.push(change)
+      if (
+        change.type === 'set' &&
+        (role === coordinator ? change.version >= last : change.kind === 'node' && change.version > last)
+      )
+        break
+    }
+    const kinds = [...new Set(changes.flatMap((each) => ('kind' in each ? each.kind : [])))].sort()
+    const expected = { viewer: 'network node service task', coordinator: 'kv' }[role as string] ?? 'kv network node service task'
+    t.equal(kinds.join(' '), expected, role)
+    t.notMatch(JSON.stringify(changes), marks)
+    t.equal(JSON.stringify(changes).includes('hush'), role === deployer || role === admin)
+    if (role === viewer) await t.rejects(client.kv.watch('')[Symbol.asyncIterator]().next(), { code: 'ERR_SKEIN_FORBIDDEN' })
+    if (role !== viewer) continue
+    const own = (await client.tasks.list()).items.filter(({ desired, node }) => desired === 'running' && node).length
+    const { tasks, load } = await client.nodes.get(peer.id)
+    t.strictSame([tasks, load], [own, undefined], 'a node counts the own tasks only')
+  }
+})
+
+t.test('each role may call exactly its verbs, and learns and changes nothing of another namespace', async (t) => {
+  const others = [peer.namespace('rival'), peer.namespace('default')]
+  const before = await Promise.all(others.map(stateOf))
+  const faults = new Set<string>()
+  const tryVerb = async (verb: AnyVerb, { role, caller }: (typeof tenants)[number]): Promise<void> => {
+    const allowed = rightsOf(verb)
+    const may = Array.isArray(allowed) && allowed.includes(role)
+    const ask = async (ref: string, namespace?: string) => {
+      const { code, text } = await attempt(caller, verb, sampleOf(verb, ref), namespace)
+      // An error may repeat what the caller has sent.
+      const learned = [ref, namespace ?? ref].reduce((rest, sent) => rest.replaceAll(sent, ''), text)
+      if (marks.test(learned)) faults.add(`${verb} tells of another namespace: ${text.slice(0, 300)}`)
+      if (role === viewer && text.includes('hush')) faults.add(`${verb} shows a viewer a value`)
+      return code
+    }
+    const [own, ...abroad] = await Promise.all([ask('shop'), ask('rival', 'rival'), ask('olden', 'default')])
+    if ((own === 'ERR_SKEIN_FORBIDDEN') === may) faults.add(`${verb} as ${role}: ${own}`)
+    if (abroad.some((code) => code !== 'ERR_SKEIN_FORBIDDEN')) faults.add(`${verb} as ${role} in another namespace: ${abroad}`)
+    if (!may) return
+    await ask('shop', '*')
+    // The least role is enough here, because the others meet the same handler.
+    if (role !== allowed[0]) return
+    const likeNone = async (none: string, refs: readonly string[]) => {
+      const [expected, ...codes] = await Promise.all([none, ...refs].map((ref) => ask(ref)))
+      if (codes.some((code) => code !== expected))
+        faults.add(`${verb} answers ${codes} for foreign objects, and ${expected} for none`)
+    }
+    await Promise.all([
+      likeNone('nobody', ['rival', 'olden']),
+      likeNone('0aaaaaaaaaaa', foreign.rival.slice(0, -1)),
+      likeNone('0aaaaaaaaaaa.1.1', foreign.rival.slice(-1)),
+    ])
+  }
+  const tryAll = (verbs: readonly AnyVerb[]) =>
+    Promise.all(verbs.flatMap((verb) => tenants.map((tenant) => tryVerb(verb, tenant))))
+  const writes = verbNames.filter((verb) => traitsOf(verb).effect === 'write')
+  // These make objects of the caller's own under the foreign names, which another verb would then find.
+  const creating = writes.filter((verb) => /\.(create|ensure|puts?|increment|transaction|login|reserve)$/.test(verb))
+  await tryAll(verbNames.filter((verb) => !writes.includes(verb)))
+  await tryAll(writes.filter((verb) => !creating.includes(verb)))
+  for (const verb of creating) await tryAll([verb])
+  t.same([...faults], [])
+  t.strictSame(await Promise.all(others.map(stateOf)), before)
+})
+
+t.test('the cluster’s admin passes the gate for every verb but those of peers', async (t) => {
+  const caller = callerOf(await keyOf(admin, undefined))
+  const codes = await Promise.all(verbNames.map(async (verb) => (await attempt(caller, verb, { no: 'sense' }, 'rival')).code))
+  const expected = (verb: AnyVerb) => (rightsOf(verb) === 'no key' ? 'ERR_SKEIN_FORBIDDEN' : 'ERR_SKEIN_INVALID_OPTION')
+  t.same(
+    verbNames.filter((verb, index) => codes[index] !== expected(verb)),
+    [],
+  )
+})

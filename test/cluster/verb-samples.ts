@@ -1,0 +1,63 @@
+/** Makes valid parameters for any verb from its schema, so that a new verb is tried without a line of its own. */
+import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
+import * as v from 'valibot'
+import { type AnyVerb, traitsOf } from '../../lib/contract/control.js'
+import { readParams } from '../../lib/contract/read-params.js'
+
+interface Schema extends v.GenericSchema {
+  readonly entries?: Readonly<Record<string, Schema>>
+  readonly wrapped?: Schema
+  readonly item?: Schema
+  readonly items?: readonly Schema[]
+  readonly options?: readonly unknown[]
+  readonly literal?: unknown
+}
+
+const specOf = (name: string) => ({ name, task: { driver: 'inline', command: ['serve'] } })
+
+/** The leader checks a login at the registry. This one hangs up. */
+const registry = createServer((socket) => socket.destroy())
+  .listen(0, '127.0.0.1')
+  .unref()
+await once(registry, 'listening')
+
+/** For the parameters whose schema does not say enough. */
+const special: { readonly [V in AnyVerb]?: (ref: string) => object } = {
+  logs: (service) => ({ service }),
+  'routes.why': (ref) => ({ url: `http://${ref}.test/`, addresses: [] }),
+  'tasks.list': (service) => ({ service }),
+  'tasks.exec': () => ({ request: { type: 'stats' } }),
+  'claims.ask': () => ({ kind: 'lock' }),
+  'registries.login': () => ({ registry: `127.0.0.1:${(registry.address() as AddressInfo).port}` }),
+  'topics.poll': () => ({ wait: false }),
+}
+
+/** Every text in the parameters is `ref`, where the schema allows that. @throws if the verb needs a line in `special` */
+export function sampleOf(verb: AnyVerb, ref: string): unknown {
+  return readParams(verb, { ...(exampleOf(traitsOf(verb).params, ref, '') as object), ...special[verb]?.(ref) })
+}
+
+function exampleOf(schema: Schema, ref: string, field: string): unknown {
+  const { type, entries, item, items, options, literal } = schema
+  if (type.includes('optional') || type === 'nullish') return undefined
+  if (field === 'spec' || (field === 'specs' && item === undefined)) return specOf(ref)
+  if (entries !== undefined) {
+    const values = Object.entries(entries).map(([name, inner]) => [name, exampleOf(inner, ref, name)])
+    return Object.fromEntries(values.filter(([, value]) => value !== undefined))
+  }
+  if (item !== undefined) return [exampleOf(item, ref, field)]
+  if (items !== undefined) return items.map((inner) => exampleOf(inner, ref, field))
+  if (options !== undefined) return typeof options[0] === 'object' ? exampleOf(options[0] as Schema, ref, field) : options[0]
+  const hash = createHash('sha256').update(ref).digest()
+  const texts = [
+    ref,
+    ref.replaceAll('.', '-'),
+    hash.toString('hex'),
+    `sha256:${hash.toString('hex')}`,
+    hash.toString('hex', 0, 6),
+  ]
+  const candidates = [literal, ...texts, 1, 5_000, false, Buffer.from(ref), hash, hash.subarray(16), {}, []]
+  return candidates.find((each) => each !== undefined && v.is(schema, each))
+}
