@@ -55,7 +55,7 @@ export function explain(
     const code = filters.refusalOf(row)
     assert(code !== refusal.none, 'a group with tasks left has filled every node that takes them')
     const constraint = code === refusal.constraint ? filters.unmetConstraint(row) : ''
-    const held = code === refusal.port ? filters.heldPort(row) : undefined
+    const held = code === refusal.port ? asSeenBy(group, filters.heldPort(row)) : undefined
     const obstacle = code === refusal.runtime ? (filters.runtimeObstacle(row) ?? '') : ''
     const home = filters.volumeElsewhere(row)
     const key = `${code} ${obstacle}${home?.volume ?? held?.service ?? constraint}`
@@ -91,6 +91,11 @@ interface Tally {
   nodes: number
   readonly names: string[]
   mostFree: number
+}
+
+/** The reason is shown to the task's own namespace, which must not learn the names in another. */
+function asSeenBy({ spec }: Group, held: HeldPort | undefined): HeldPort | undefined {
+  return held === undefined || held.namespace === spec.task.namespace ? held : { ...held, service: 'another namespace' }
 }
 
 function reasonOf({ code, obstacle, home, constraint, held, nodes, names, mostFree }: Tally, { spec }: Group): PlacementReason {

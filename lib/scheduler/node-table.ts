@@ -15,6 +15,7 @@ export const status = { open: 0, down: 1, unknown: 2, drained: 3, paused: 4, deg
 /** A fixed port, and the name of the service whose task has it. */
 export interface HeldPort extends PortClaim {
   readonly service: string
+  readonly namespace: string | undefined
 }
 
 /** Row i of every column is `nodes[i]`; rows are in the order of node ids. Amounts are whole numbers, so sums are exact. */
@@ -98,7 +99,7 @@ export class NodeTable {
   #take(row: number, { name, task }: ResolvedServiceSpec, count: number): void {
     const { reserve } = task
     if (task.ports !== undefined && count > 0) {
-      const held = claimsOfTask(task).map((claim) => ({ ...claim, service: name }))
+      const held = claimsOfTask(task).map((claim) => ({ ...claim, service: name, namespace: task.namespace }))
       this.#ports.set(row, [...(this.#ports.get(row) ?? []), ...held])
     }
     this.freeCpuNanos[row]! -= reserve.cpuNanos * count

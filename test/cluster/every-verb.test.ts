@@ -11,7 +11,7 @@ import { ManagerChoice } from '../../lib/client/connection/manager-choice.js'
 import { type AnyVerb, isStream, type Result, traitsOf, verbNames } from '../../lib/contract/control.js'
 import { type Change, type Cluster, connect, inlineDriver, type KeyRole } from '../../lib/index.js'
 import { keyRoles } from '../../lib/model/access-key.js'
-import { freePorts, startPeer } from './support.js'
+import { eventually, freePorts, startPeer } from './support.js'
 import { sampleOf } from './verb-samples.js'
 
 const [viewer, coordinator, deployer, admin] = keyRoles
@@ -110,6 +110,18 @@ t.test('every verb has a line in the table of rights', async (t) => {
     verbNames.filter((verb) => rightsOf(verb) === undefined),
     [],
   )
+})
+
+t.test('a task that waits for a port is not told who has it', async (t) => {
+  const [shop, [route]] = [
+    peer.namespace('shop'),
+    (await peer.namespace('rival').services.get('rival')).spec.routes as unknown as [{ port: number }],
+  ]
+  const task = { driver: 'inline', command: ['serve'] }
+  await shop.services.create({ name: 'late', task, routes: [{ host: 'shop.test', path: '/late', port: route.port }] })
+  const why = await eventually('a reason', async () => /port .*/.exec((await shop.tasks.why('late.1')).text)?.[0])
+  t.match(why, /is taken on 1 node by a task of another namespace/)
+  await shop.services.remove('late', { wait: true })
 })
 
 t.test('a watch shows each role its own kinds, and a viewer no values', async (t) => {
