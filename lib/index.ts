@@ -46,7 +46,16 @@ export type {
   Replication,
   StateMachine,
 } from './contract/machines.js'
-export type { Namespace, NamespaceChange, NamespaceDetail, NamespaceSpec, Namespaces } from './contract/namespaces.js'
+export type {
+  CheckedChange,
+  ClosedSetting,
+  Namespace,
+  NamespaceChange,
+  NamespaceDetail,
+  NamespaceSpec,
+  Namespaces,
+  SizedPayload,
+} from './contract/namespaces.js'
 export type { Endpoint, EndpointChange, EndpointFilter, Endpoints, Network, NetworkSpec, Networks } from './contract/networks.js'
 export type { DrainCall, HostReport, Node, NodeLoad, Nodes } from './contract/nodes.js'
 export type { Filter, List, Meta, Version } from './contract/objects.js'

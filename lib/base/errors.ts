@@ -82,12 +82,13 @@ export interface ErrorDetail {
     readonly limit: number
     readonly used: number
     readonly more: number
+    readonly subject: string
   }
   /** The namespace may not use these settings, hosts or ports until the cluster's admin allows them. `path` is that of the first. */
   ERR_SKEIN_NOT_ALLOWED: {
     readonly namespace: string
     readonly path: string
-    readonly problems: readonly { readonly service?: string; readonly path: string; readonly why: string }[]
+    readonly problems: readonly { readonly path: string; readonly why: string }[]
   }
   /** The node was removed from the cluster and may not come back under its id. */
   ERR_SKEIN_REMOVED: { readonly node: string }

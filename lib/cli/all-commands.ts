@@ -15,6 +15,7 @@ import { addJobCommands } from './commands/job.js'
 import { addKvCommands } from './commands/kv.js'
 import { addLabCommand } from './commands/lab.js'
 import { addLevelCommands } from './commands/level.js'
+import { addNamespaceCommands } from './commands/namespace.js'
 import { addNetworkCommands } from './commands/network.js'
 import { addNodeCommands } from './commands/node.js'
 import { addPayloadCommands } from './commands/payload.js'
@@ -40,6 +41,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addDoctorCommand(program, act)
   addFenceCommand(program, act)
   addNodeCommands(program, act)
+  addNamespaceCommands(program, act)
   addServiceCommands(program, act, world)
   addRolloutCommands(program, act)
   addJobCommands(program, act)

@@ -1,5 +1,5 @@
 import { invalidOption, refuseUnknown } from '../contract/call-options.js'
-import type { ControlCaller } from '../contract/control.js'
+import type { ControlCaller, Params } from '../contract/control.js'
 import type { Namespaces } from '../contract/namespaces.js'
 import { allNamespaces, namespaceForm, namespaceWords } from '../model/namespace.js'
 import { type Calls, filterOf, shownKeys } from './calls.js'
@@ -20,6 +20,7 @@ export function namespacesOver({ call }: Calls): Namespaces {
       const { labels = {}, version, ...settings } = change
       return await call('namespaces.update', { name, labels, settings, ...(version !== undefined && { version }) }, o)
     },
+    check: async (change, o) => (await call('namespaces.check', change as Params<'namespaces.check'>, o)).items,
     remove: async (name, o) => void (await call('namespaces.remove', { name }, o)),
   }
 }

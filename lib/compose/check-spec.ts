@@ -26,6 +26,9 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['task.container.dns.servers', 'dns'],
   ['task.container.dns.search', 'dns_search'],
   ['task.container.dns.options', 'dns_opt'],
+  ['task.container.cdiDevices', 'devices'],
+  ['task.container.pidMode', 'pid'],
+  ['task.container.ipcMode', 'ipc'],
   ['task.container.groups', 'group_add'],
   ['task.container.hosts', 'extra_hosts'],
   ['task.container.securityOptions', 'security_opt'],
@@ -45,6 +48,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['mode.schedule', 'deploy.x-skein-schedule'],
   ['ports', 'ports'],
   ['routes', 'x-skein-routes'],
+  ['priority', 'deploy.x-skein-priority'],
   ['drainMs', 'x-skein-drain'],
   ['update.progressDeadlineMs', 'deploy.update_config.x-skein-progress-deadline'],
   ['update', 'deploy.update_config'],
@@ -114,7 +118,7 @@ function without(spec: ServiceSpec, part: string, key: string): ServiceSpec {
   return parts as unknown as ServiceSpec // the same object without one part
 }
 
-function keyPathOf(specPath: string): string {
+export function keyPathOf(specPath: string): string {
   const [prefix, keyPath] = keyOfSpecPath.find(([beginning]) => specPath.startsWith(beginning)) ?? [specPath, '']
   const rest = specPath.slice(prefix.length)
   if (prefix === 'task.env' || prefix === 'labels') return keyPath + rest // the user chose these keys

@@ -62,9 +62,9 @@ function meanTheSame(a: ServiceSpec, b: ServiceSpec): boolean {
 
 /** A resolved spec holds neither the policies of a service nor what it waits for. */
 function meaningOf(spec: ServiceSpec): readonly unknown[] {
-  const { update = {}, rollback = {}, availability, dependsOn = [], preDeploy } = spec
+  const { update = {}, rollback = {}, availability, dependsOn = [], preDeploy, priority = 0 } = spec
   const dependencies = dependsOn.map(resolveDependency).sort((a, b) => (a.service < b.service ? -1 : 1))
-  return [resolveServiceSpec(spec).resolved, update, rollback, availability, dependencies, preDeploy]
+  return [resolveServiceSpec(spec).resolved, update, rollback, availability, dependencies, preDeploy, priority]
 }
 
 /** The desired spec, with the current replica count and suspension if the file gives none, and the current order of unordered lists. */

@@ -29,6 +29,7 @@ export function deployReader(driver: { readonly runsContainer: boolean }) {
       'x-skein-deadline': readDuration,
       'x-skein-min-running': readCount,
       'x-skein-parallel': readCount,
+      'x-skein-priority': readInteger,
       'x-skein-schedule': readSchedule,
     },
     knownDeployKeys,

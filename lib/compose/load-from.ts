@@ -17,6 +17,7 @@ import type { Stack, StackConfig, StackOutline } from './loaded-stack.js'
 import type { Note } from './note.js'
 import type { Findings } from './notes.js'
 import type { DesiredPayload } from './payloads.js'
+import { placeOf, type Setting } from './places.js'
 import { printStack } from './print-stack.js'
 import { textOf } from './services.js'
 import type { SourceMap } from './source-tree.js'
@@ -64,7 +65,36 @@ export async function loadFrom(files: readonly string[], supply: Supply): Promis
       const why = `the secrets and configs hold more than ${payloadsBytesMax / 2 ** 20} MiB in all; split the stack`
       if (totalBytes > payloadsBytesMax) parsed.findings.problems.push({ path: desired.at.path, line: desired.at.line, why })
     }
-  return { ...accepted(parsed), ...payloads }
+  const stack = { ...accepted(parsed), ...payloads }
+  origins.set(stack.warnings, originFrom(parsed))
+  return stack
+}
+
+/** Where a stack was read from. */
+export interface Origin {
+  readonly files: readonly string[]
+  /** The directory at which the relative paths of the first file start. */
+  readonly dir: string
+  placeOf(setting: Setting): Omit<Problem, 'why'>
+}
+
+/** A stack is plain data. The key is a part of it that changed copies still share. */
+const origins = new WeakMap<Stack['warnings'], Origin>()
+
+export function originOf(stack: Pick<Stack, 'warnings'>): Origin | undefined {
+  return origins.get(stack.warnings)
+}
+
+function originFrom({ name, source, services, files, lines, named }: ParsedFiles): Origin {
+  return {
+    files,
+    dir: lines.dirOf(1),
+    placeOf(setting) {
+      const found = placeOf(source as SourceMap, name, services, setting)
+      const { file, line } = lines.placeOf(found.line)
+      return { path: found.path, line, file: named(file) }
+    },
+  }
 }
 
 export async function outlineFrom(files: readonly string[], supply: Supply): Promise<StackOutline & { readonly text: string }> {
@@ -116,7 +146,8 @@ function accepted({
     const place = lines.placeOf(note.line)
     return { ...note, why: named(note.why), line: place.line, file: named(place.file) }
   }
-  if (findings.problems.length > 0) throw refusal(files, [...findings.problems].sort((a, b) => a.line - b.line).map(located))
+  if (findings.problems.length > 0)
+    throw refusalOfStack(files, [...findings.problems].sort((a, b) => a.line - b.line).map(located))
   const placed = (note: Note): Note =>
     lines.placeOf(note.line).file === files[0] ? { ...note, why: named(note.why) } : located(note)
   const [notHonoured, warnings] = [findings.notHonoured.map(placed), findings.warnings.map(placed)]
@@ -219,7 +250,7 @@ async function readText(file: string, cwd: string, read: ReadFile): Promise<stri
 
 type Problem = Note & { readonly file: string }
 
-function refusal(files: readonly string[], sorted: readonly Problem[]): SkeinError<'ERR_SKEIN_INVALID_STACK'> {
+export function refusalOfStack(files: readonly string[], sorted: readonly Problem[]): SkeinError<'ERR_SKEIN_INVALID_STACK'> {
   const problems = sorted.slice(0, problemsShownMax).map(({ file, line, path, why }) => ({ file, line, path, why }))
   const words = problems.map(({ file, path, line, why }) =>
     visible(`  ${basename(shown(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`),

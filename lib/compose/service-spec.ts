@@ -56,6 +56,7 @@ export function specOf(service: FileService & Relations, context: FileContext, f
       ports: portsOf(service, task, findings),
       routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, findings)),
       drainMs: given['x-skein-drain'],
+      priority: deploy['x-skein-priority'],
       update: unlessEmpty(deploy.update_config),
       rollback: unlessEmpty(deploy.rollback_config),
       availability: minRunning === undefined ? undefined : { minRunning },

@@ -1,12 +1,15 @@
 /** Namespaces: one for each team. */
 
 import * as v from 'valibot'
+import type { BuildSettings } from '../drivers/engine-store.js'
 import type { NamespaceSettings, SettingsChange } from '../model/namespace-settings.js'
 import type { Quota, QuotaUse } from '../model/quota.js'
+import type { ServiceSpec } from '../model/service.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
+import type { NetworkSpec } from './networks.js'
 import type { Filter, List, Meta } from './objects.js'
-import { byFilter, count, labelChange, labels, shortText } from './schemas.js'
+import { byFilter, count, labelChange, labels, shortText, spec } from './schemas.js'
 
 /** The objects of one team. Every cluster has `default`, for calls that name none. */
 export interface Namespace extends Meta, NamespaceSettings {
@@ -36,6 +39,39 @@ export interface NamespaceChange extends SettingsChange {
   readonly labels?: Readonly<Record<string, string | null>>
 }
 
+/** What a caller means to write. */
+export interface CheckedChange {
+  /** The services to create or replace, in that order. */
+  readonly services?: readonly ServiceSpec[]
+  /** The networks to create. */
+  readonly networks?: readonly NetworkSpec[]
+  /** The images to build. */
+  readonly builds?: readonly BuildSettings[]
+  /** The secrets to create. */
+  readonly secrets?: readonly SizedPayload[]
+  /** The configs to create. */
+  readonly configs?: readonly SizedPayload[]
+}
+
+export interface SizedPayload {
+  /** The name of the secret or config. */
+  readonly name: string
+  /** The size of its data and labels. */
+  readonly sizeBytes: number
+}
+
+/** A setting, host or port that the namespace may not use. */
+export interface ClosedSetting {
+  /** The sort of object that has the setting. */
+  readonly kind: 'service' | 'network' | 'build'
+  /** The object's name, or the build's image. */
+  readonly name: string
+  /** The setting's key path, such as `task.container.privileged`. */
+  readonly path: string
+  /** What is wrong, and who can change it. */
+  readonly why: string
+}
+
 export interface Namespaces {
   /**
    * Creates a namespace, with a network `default` of its own.
@@ -52,10 +88,16 @@ export interface Namespaces {
    * ERR_SKEIN_PRECONDITION (a service uses what the change takes away), ERR_SKEIN_VERSION_CONFLICT
    */
   update(name: string, change: NamespaceChange, o?: Call): Promise<NamespaceDetail>
+  /**
+   * Lists all that the wall of the call's namespace would refuse in a change. Changes nothing.
+   * @throws ERR_SKEIN_OVER_QUOTA if the wall refuses nothing, but the change would exceed a quota; ERR_SKEIN_INVALID_SPEC
+   */
+  check(change: CheckedChange, o?: Call): Promise<readonly ClosedSetting[]>
   /** Removes an empty namespace. @throws ERR_SKEIN_PRECONDITION with what the namespace still holds, and for `default` */
   remove(name: string, o?: Call): Promise<void>
 }
 
+const sized = v.optional(v.array(v.strictObject({ name: shortText, sizeBytes: count })))
 const byName = v.strictObject({ name: shortText })
 
 /** @internal */
@@ -98,6 +140,23 @@ export const namespaceVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'clusterAdmin',
+    level: 5,
+  }),
+  'namespaces.check': verb({
+    params: v.strictObject({
+      services: v.optional(v.array(spec)),
+      networks: v.optional(v.array(v.looseObject({ name: shortText }))),
+      builds: v.optional(
+        v.array(v.looseObject({ image: shortText, labels: v.optional(labels), network: v.optional(shortText) })),
+      ),
+      secrets: sized,
+      configs: sized,
+    }),
+    result: returns<{ readonly items: readonly ClosedSetting[] }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
     level: 5,
   }),
   'namespaces.remove': verb({

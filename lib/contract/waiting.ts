@@ -56,7 +56,18 @@ export interface Remark {
   /** A warning may need an answer from you; a note does not. */
   readonly type: 'note' | 'warning'
   /** The subject, by which a program can sort remarks. */
-  readonly about: 'image' | 'names' | 'placement' | 'rollout' | 'level' | 'network' | 'stale' | 'prune' | 'handover' | 'removal'
+  readonly about:
+    | 'image'
+    | 'names'
+    | 'placement'
+    | 'rollout'
+    | 'level'
+    | 'network'
+    | 'stale'
+    | 'prune'
+    | 'handover'
+    | 'volume'
+    | 'removal'
   /** The remark, for a person to read. */
   readonly text: string
   /** Further lines. */

@@ -646,6 +646,7 @@ export class Manager {
       checkRemovable: (node) => checkRemovable(node, this.#quorumView()),
       checkDemotable: (node) => checkDemotable(node, this.#quorumView()),
       placement: (task) => this.#placement(task),
+      turn: (task) => this.#reconciler?.why(task.handle)?.turn,
       waitsFor: ({ handle }) => this.#reconciler?.waitsFor(handle),
       endpoints: (service) => o.endpoints(service),
       askTask: o.askTask,

@@ -19,7 +19,7 @@ export function isOneOff({ mode, labels = {} }: ServiceSpec): boolean {
  * service's traffic. It reserves nothing, so it also runs when the replicas fill the cluster.
  */
 export function oneOffSpec(
-  { id, spec: { name, labels = {}, task, placement } }: Pick<Service, 'id' | 'spec'>,
+  { id, spec: { name, labels = {}, task, placement, priority } }: Pick<Service, 'id' | 'spec'>,
   command: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): ServiceSpec {
@@ -32,6 +32,7 @@ export function oneOffSpec(
     mode: { job: { completions: 1 } },
     restart: { when: 'none' },
     ...(placement && { placement }),
+    ...(priority !== undefined && { priority }),
     task: {
       ...kept,
       command,

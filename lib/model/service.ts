@@ -15,6 +15,7 @@ import type { FileAccess, PayloadRef } from './payload.js'
 import type { Port, ResolvedPort, TaskPort } from './port.js'
 import type { KeptVersion, Rollout } from './rollout.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './rollout-policy.js'
+import type { SettingGroup } from './tenant.js'
 
 export interface TaskTemplate {
   /** Runtime driver by name. Default: 'docker' with an `image`, otherwise 'process'. */
@@ -139,6 +140,11 @@ export interface ServiceSpec {
    * connections delay nothing while no other task can serve. A change replaces no task.
    */
   readonly drainMs?: number
+  /**
+   * When room is scarce, pending tasks of a higher priority are placed first. From -1,000 to 1,000, and at most the ceiling of
+   * the namespace. No running task is stopped for it. Default 0.
+   */
+  readonly priority?: number
   /** How a rollout replaces the tasks with those of a new version. */
   readonly update?: UpdatePolicy
   /**
@@ -161,6 +167,8 @@ export interface ResolvedServiceSpec {
   readonly mode: ResolvedMode
   readonly placement: Placement & Required<Pick<Placement, 'constraints' | 'spread' | 'maxPerNode'>>
   readonly restart: RestartPolicy & Required<Pick<RestartPolicy, 'when' | 'delayMs' | 'attemptsMax' | 'windowMs'>>
+  /** The groups of settings that its namespace must allow. Absent in `default`. */
+  readonly groups?: readonly SettingGroup[]
   /** The spec as the user gave it. Only a replaced version has it. */
   readonly source?: ServiceSpec
 }

@@ -40,6 +40,7 @@ import {
   nameSchema,
   pairs,
   platform,
+  priority,
   probedPort,
   securityOptions,
   selfFence,
@@ -480,6 +481,7 @@ export const specFields = {
   ports: { level: 3, change: 'ports', tenant: true, schema: listOf(anything(), portsMax, 'ports'), fields: port },
   routes: { level: 3, change: 'ports', tenant: true, schema: (each: Schema) => listOf(each, 100, 'routes'), fields: route },
   drainMs: { level: 5, change: 'keep', tenant: true, schema: milliseconds, default: defaultDrainMs },
+  priority: { level: 5, change: 'keep', tenant: true, schema: priority, default: 0 },
   task: { level: 1, change: 'replace', tenant: true, isRequired: true, fields: task },
   mode: {
     level: 1,

@@ -8,6 +8,7 @@ import type { VolumeHome } from '../store/nouns/volume/queries.js'
 import { type Filters, refusal } from './filters.js'
 import type { Group } from './groups.js'
 import type { HeldPort, NodeTable } from './node-table.js'
+import type { Turn } from './turn.js'
 
 /** One reason why nodes take no task of a group. `nodes` is their number, `names` the first three. */
 export type PlacementReason = { readonly nodes: number; readonly names: readonly string[] } & (
@@ -36,6 +37,8 @@ export interface PlacementReport {
   readonly need: Resources
   /** The leader's time of the pass. */
   readonly atMs: number
+  /** Set if the group lacks room in a cluster with namespaces or priorities. It names other namespaces. */
+  readonly turn?: Turn
 }
 
 const namesMax = 3
@@ -101,7 +104,10 @@ function asSeenBy({ spec }: Group, held: HeldPort | undefined): HeldPort | undef
 function reasonOf({ code, obstacle, home, constraint, held, nodes, names, mostFree }: Tally, { spec }: Group): PlacementReason {
   const some = { nodes, names }
   if (home !== undefined) return { kind: 'volume', home, ...some }
-  if (held !== undefined) return { kind: 'port', port: formatClaim(held), service: held.service, ...some }
+  if (held !== undefined) {
+    const service = held.namespace === spec.task.namespace ? held.service : 'another namespace'
+    return { kind: 'port', port: formatClaim(held), service, ...some }
+  }
   switch (code) {
     case refusal.unknown:
       return { kind: 'unknown', ...some }

@@ -13,4 +13,5 @@ export { obstacleFor, type PlacementOptions, type PlacementPlan, placementSteps,
 export { volumeGiverOf } from './staying.js'
 export type { PlacementStep } from './step.js'
 export { couldRun, hasRoomFor, hasRoomInPlaceOf, type Stays } from './suitable.js'
+export { describeTurn, type Turn } from './turn.js'
 export { homesFor, reportKeyOf } from './volumes.js'

@@ -2,6 +2,7 @@
 
 import { type Attribute, attributeOf, meets, readConstraints } from '../model/constraints.js'
 import { softwareOf } from '../model/level.js'
+import { namespaceOf } from '../model/namespace.js'
 import type { Node } from '../model/node.js'
 import { claimsOfTask, collide, type PortClaim } from '../model/port.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
@@ -37,6 +38,11 @@ export class NodeTable {
   /** Scratch of the kernel: how many of the group's tasks each node gets. */
   readonly given: Int32Array
 
+  /** The resources of the nodes that are neither down nor drained. */
+  readonly capacity = { cpuNanos: 0, memoryBytes: 0 }
+  /** What each namespace's tasks reserve on those nodes. */
+  readonly held = new Map<string, { cpuNanos: number; memoryBytes: number }>()
+
   /** The fixed ports of the tasks on each node, by row. */
   readonly #ports = new Map<number, HeldPort[]>()
   readonly #rows = new Map<string, number>()
@@ -64,6 +70,9 @@ export class NodeTable {
       this.status[row] = statusOf(node)
       this.freeCpuNanos[row] = node.description?.resources.cpuNanos ?? 0
       this.freeMemoryBytes[row] = node.description?.resources.memoryBytes ?? 0
+      if (!this.#isShared(row)) continue
+      this.capacity.cpuNanos += this.freeCpuNanos[row]
+      this.capacity.memoryBytes += this.freeMemoryBytes[row]
     }
   }
 
@@ -104,6 +113,15 @@ export class NodeTable {
     }
     this.freeCpuNanos[row]! -= reserve.cpuNanos * count
     this.freeMemoryBytes[row]! -= reserve.memoryBytes * count
+    if ((reserve.cpuNanos === 0 && reserve.memoryBytes === 0) || !this.#isShared(row)) return
+    const held = this.held.get(namespaceOf(task)) ?? { cpuNanos: 0, memoryBytes: 0 }
+    held.cpuNanos += reserve.cpuNanos * count
+    held.memoryBytes += reserve.memoryBytes * count
+    this.held.set(namespaceOf(task), held)
+  }
+
+  #isShared(row: number): boolean {
+    return this.status[row] !== status.down && this.status[row] !== status.drained
   }
 
   /** Per node 0, or 1 + the index of the first constraint it does not meet. Remembered for the pass. */

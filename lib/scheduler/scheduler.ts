@@ -9,6 +9,7 @@ import type { Op } from '../store/command.js'
 import { type Census, sharesOf } from '../store/nouns/task/census.js'
 import type { View } from '../store/view.js'
 import { explain, type PlacementReport } from './explain.js'
+import { FairQueue, priorityOf } from './fair-queue.js'
 import { Filters } from './filters.js'
 import { awaitsPlacement, countsForSpread, type Group, GroupCollector, groupKeyOf, isHomeless, specReader } from './groups.js'
 import { NodeTable, status } from './node-table.js'
@@ -98,22 +99,27 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
     if (replacing.length > 0) first.push({ ...group, tasks: replacing })
     if (homeless.length > 0) then.push({ ...group, tasks: homeless })
   }
-  /** Each service's tasks per node after the first round. The view may not show that round's assignments yet. */
-  const counts = new Map<string, Int32Array>()
   const placer = new VolumePlacer(view, (group) => place(table, group, view, nowMs))
-  let service: string | undefined
-  for (const [index, group] of [...first, ...then].entries()) {
-    if (group.service !== service) {
-      if (service !== undefined && index <= first.length) counts.set(service, table.ofService.slice())
-      const counted = counts.get(group.service)
+  /** The tasks per node of services that get another turn. The view may not show this pass's assignments yet. */
+  const counts = new Map<string, Int32Array>()
+  const isFair = view.namespaceCount() > 0 || then.some((group) => priorityOf(view, group) !== 0)
+  let last: { readonly service: string; readonly mayReturn: boolean } | undefined
+  const placeGroup = (group: Group, mayReturn: boolean): Iterable<PlacementStep> => {
+    const { service } = group
+    if (service !== last?.service) {
+      if (last?.mayReturn) counts.set(last.service, table.ofService.slice())
+      const counted = counts.get(service)
       if (counted === undefined) {
-        countService(table, view.census(group.service))
+        countService(table, view.census(service))
         discountIncumbents(table, view, group)
       } else table.ofService.set(counted)
     }
-    service = group.service
-    yield* placer.place(group)
+    last = { service, mayReturn }
+    return placer.place(group)
   }
+  for (const group of first) yield* placeGroup(group, true)
+  if (isFair) yield* new FairQueue(view, table, (group) => placeGroup(group, true)).serve(then)
+  else for (const group of then) yield* placeGroup(group, false)
 }
 
 /** Explains why no node can take another task of the service's current spec. Undefined if some node can. */

@@ -197,7 +197,14 @@ function plainCalls(state: FakeState): PlainCalls {
     why: needsPeers,
     access: { create: needsPeers, list: needsPeers, revoke: needsPeers },
     audit: needsPeers,
-    namespaces: { create: needsPeers, get: needsPeers, list: needsPeers, update: needsPeers, remove: needsPeers },
+    namespaces: {
+      check: needsPeers,
+      create: needsPeers,
+      get: needsPeers,
+      list: needsPeers,
+      update: needsPeers,
+      remove: needsPeers,
+    },
     // The fake has no registry, so every tag stays as it is.
     ...imagesOver(
       callsOver(

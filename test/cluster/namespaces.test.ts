@@ -20,7 +20,7 @@ t.test('two namespaces have objects of the same names, and neither finds those o
   t.teardown(() => client.stop())
   const [shop, blog] = [client.namespace('shop'), peer.namespace('blog')]
   await t.rejects(shop.services.list(), { ...notFound, message: /namespace shop/ })
-  for (const name of ['shop', 'blog']) await client.namespaces.create({ name })
+  for (const name of ['shop', 'blog']) await client.namespaces.create({ name, allow: ['process'] })
   const since = (await shop.services.list()).version
 
   const made = []

@@ -7,7 +7,7 @@
  */
 import { resolve } from 'node:path'
 import type { ConfigUse, SecretUse } from '../../model/service.js'
-import { pairOf, spreadOf } from '../flags.js'
+import { integer, pairOf, spreadOf } from '../flags.js'
 import { containerSettings, portSetting, routeSetting } from './container-settings.js'
 import { configUse, secretUse } from './payload-flag.js'
 import { healthSettings, jobSettings, rolloutSettings } from './rollout-settings.js'
@@ -115,6 +115,17 @@ export const settings: readonly Setting[] = [
     path: ['task', 'stopGraceMs'],
     fallback: '10s',
     ...asDuration,
+  },
+  {
+    kind: 'value',
+    flag: 'priority',
+    placeholder: '<number>',
+    words: 'when room is scarce, pending tasks of a higher priority are placed first',
+    path: ['priority'],
+    fallback: '0',
+    parse: integer,
+    show: String,
+    none: ['0'],
   },
   {
     kind: 'value',

@@ -13,6 +13,7 @@ import { newServiceSpec } from '../../model/new-spec.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { levelOfSpec, newestFieldOf } from '../../model/spec-level.js'
 import type { Workflow } from '../workflow.js'
+import { admitDeploy, namespaceOfDeploy, withDataInVolumes } from './admit.js'
 import { withExternalVolumes } from './external-volumes.js'
 import { possibleBuilds, withImagesPinned } from './images.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
@@ -38,7 +39,9 @@ export async function prepareDeploy(
   const secrets = await planPayloads(flow, 'secret', given, current)
   const configs = await planPayloads(flow, 'config', given, current)
   const networks = await networksToMake(flow, given)
+  const namespace = await namespaceOfDeploy(flow, current)
   const specs = (await withinLevel(flow, await withExternalVolumes(flow, inStartOrder(given.services), current)))
+    .map((spec) => (namespace === undefined ? spec : withDataInVolumes(flow, given, spec, current)))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
   const builds = build ? possibleBuilds(flow, given) : []
@@ -52,6 +55,7 @@ export async function prepareDeploy(
   const services = deployPlan(current, stack, { prune })
   refuseImpossible(services)
   refuseLostRoutes(stack.notHonoured, services)
+  if (namespace !== undefined) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
   return { stack, services, networks, secrets, configs }
 }
 

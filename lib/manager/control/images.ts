@@ -17,6 +17,7 @@ import { credentialsFor, findImagePin } from '../engines/pin-image.js'
 import { imageVolumeWarning } from '../volumes/foresee.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
+import { refuseClosedBuild } from './wall.js'
 import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
@@ -46,6 +47,7 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
     },
     'builds.start': async ({ node: asked, settings, registries }, { requestId, deadlineMs, namespace }) => {
       const owner = scopedIn(store.view(), namespace)
+      refuseClosedBuild(store.view(), namespace, settings)
       const { registry, namesRegistry, digest } = parseImage(settings.image, 'image')
       if (digest !== undefined) throw invalid('image', 'a build cannot choose its digest; name a tag', settings.image)
       // `team/app` means Docker Hub, where a push needs a login.

@@ -1,7 +1,7 @@
 /** The verbs about namespaces. */
 
 import { SkeinError } from '../../base/errors.js'
-import type { Namespace, NamespaceDetail, namespaceVerbs } from '../../contract/namespaces.js'
+import type { CheckedChange, Namespace, NamespaceDetail, namespaceVerbs } from '../../contract/namespaces.js'
 import { homeOf } from '../../contract/principal.js'
 import { checkLabels } from '../../model/check-node.js'
 import { checkNamespaceName, defaultNamespace, type Namespace as NamespaceRecord } from '../../model/namespace.js'
@@ -13,6 +13,7 @@ import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { refuseForeign } from './sight.js'
+import { checkChange } from './wall.js'
 import type { Writer } from './writer.js'
 
 export function namespaceHandlers(
@@ -59,6 +60,7 @@ export function namespaceHandlers(
       )
       return shown(name)
     },
+    'namespaces.check': async (change, { namespace }) => ({ items: checkChange(view(), namespace, change as CheckedChange) }),
     'namespaces.remove': async ({ name }, context) => {
       refuseDefault(name, 'removed')
       return await once(context, async () => {

@@ -15,6 +15,7 @@ import { prepareSpec } from '../engines/prepare-spec.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { presentService } from './present.js'
 import { presentVersions } from './present-rollout.js'
+import { checkChange } from './wall.js'
 import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
@@ -43,6 +44,8 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
         const was = view().serviceByName(spec.name, context.namespace)
         specs.push((await prepareSpec(world, was?.id ?? '', newServiceSpec(spec, was?.spec), context)).spec)
       }
+      // A rehearsal leaves out pre-deploy commands, which count against the quotas.
+      checkChange(view(), context.namespace, { services: specs })
       const options = { version: view().version, nowMs: store.time.peek(), missing, namespace: context.namespace }
       return { items: await inSlices(rehearse(store.rows(), specs, options), clock, context) }
     },

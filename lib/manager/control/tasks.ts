@@ -2,9 +2,11 @@
 
 import { isSkeinError } from '../../base/errors.js'
 import type { Params, StreamVerb } from '../../contract/control.js'
+import { homeOf, type Principal } from '../../contract/principal.js'
 import type { Task, taskVerbs, Why } from '../../contract/tasks.js'
 import type { Sight } from '../../model/namespace.js'
 import { type Task as TaskRecord, taskId } from '../../model/task.js'
+import { describeTurn, type Turn } from '../../scheduler/index.js'
 import { findNode, findService, findTask } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
@@ -16,6 +18,7 @@ import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from '.
 export interface TaskHandlersWorld extends LiveFacts {
   readonly store: Pick<Store, 'time'>
   placement(task: TaskRecord): Why['placement']
+  turn(task: TaskRecord): Turn | undefined
   /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined
 }
@@ -42,7 +45,7 @@ export function taskHandlers(view: () => View, world: TaskHandlersWorld): Handle
       }
     },
     'tasks.get': async ({ ref }, context) => shown(findTask(within(view(), context), ref)),
-    'tasks.why': async ({ ref }, context) => why(view(), findTask(within(view(), context), ref), world),
+    'tasks.why': async ({ ref }, context) => why(view(), findTask(within(view(), context), ref), world, context.principal),
   }
 }
 
@@ -199,7 +202,7 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : 1
 }
 
-function why(view: View, record: TaskRecord, world: TaskHandlersWorld): Why {
+function why(view: View, record: TaskRecord, world: TaskHandlersWorld, principal: Principal): Why {
   const task = presentTask(view, record, world)
   const history = [...view.tasksOfSlot(record.service, record.slot)]
     .filter((other) => other.generation < record.generation)
@@ -210,6 +213,8 @@ function why(view: View, record: TaskRecord, world: TaskHandlersWorld): Why {
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
   const reason = world.waitsFor(record) ?? (task.why === '' ? 'no reason recorded' : task.why)
   const volumes = homesNote(view, record, reason)
-  const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}${volumes}`
+  const turn = record.observed === 'pending' ? world.turn(record) : undefined
+  const line = turn === undefined ? '' : `; ${describeTurn(turn, homeOf(principal) === undefined)}`
+  const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}${volumes}${line}`
   return { task, text, ...(placement && { placement }), history }
 }

@@ -15,6 +15,7 @@ import type { Status } from '../../contract/status.js'
 import type { Why } from '../../contract/tasks.js'
 import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
 import type { Task as TaskRecord } from '../../model/task.js'
+import type { Turn } from '../../scheduler/index.js'
 import type { Sealed } from '../../store/backup-rule.js'
 import type { Store } from '../../store/store.js'
 import type { BlobKeeper } from '../blobs/blob-keeper.js'
@@ -80,6 +81,8 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   /** Throws when demoting this manager would risk the quorum. */
   checkDemotable(node: NodeRecord): void
   placement(task: TaskRecord): Why['placement']
+  /** A pending task's place among those that wait for room. */
+  turn(task: TaskRecord): Turn | undefined
   /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined
   /** The addresses of a service's tasks, as reported by their nodes. */

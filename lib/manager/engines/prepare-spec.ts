@@ -1,8 +1,9 @@
-/** Before a spec is stored: checks its certificates, pins its image, and finds the volumes that an engine has already. */
+/** Before a spec is stored: checks its namespace's wall and its certificates, pins its image, and finds the volumes that an engine has already. */
 
 import type { ServiceSpec } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
 import type { CallContext } from '../control/handlers.js'
+import { refuseClosedSpec } from '../control/wall.js'
 import type { ControlWorld } from '../control/world.js'
 import { certificateWorld, refuseBadCertificates } from '../http/certificates.js'
 import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
@@ -21,6 +22,7 @@ export async function prepareSpec(
   head: CallContext,
 ): Promise<PreparedSpec> {
   const view = world.store.view()
+  if (view.outcomeOf(head.requestId) === undefined) refuseClosedSpec(view, head.namespace, given)
   if (given.routes !== undefined) refuseBadCertificates(certificateWorld(world), service, given, head.namespace)
   // A retried request must get its first outcome, even if the registry has gone since.
   if (given.task.image === undefined || view.outcomeOf(head.requestId) !== undefined) return { spec: given, adopted: [] }

@@ -1,9 +1,11 @@
 /** Builds the operation that restores a kept version. Pure. */
+
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
 import { lastGood, type RollbackCause } from '../../model/rollout.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
+import { admitService } from '../../store/nouns/namespace/admit.js'
 import { resolveIn } from '../../store/nouns/service/ops.js'
 import { claimPorts } from '../../store/nouns/service/published-ports.js'
 import type { View } from '../../store/view.js'
@@ -45,12 +47,14 @@ function defaultTarget(view: View, service: Service): number | undefined {
 
 /**
  * Checks what the store will check, because the leader would repeat a refused rollback forever.
- * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the version needs something that is gone or taken
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the version needs something that is gone, taken, closed or over a quota
  */
 export function rollbackOp(view: View, service: Service, rollback: RollbackCause): Op {
   const spec = restoredSpec(view, service, rollback.to)
   try {
-    claimPorts(view, service.id, resolveIn(view, service.namespace, spec).resolved)
+    const { resolved } = resolveIn(view, service.namespace, spec)
+    admitService(view, { id: service.id, spec, resolved, isRescue: rollback.failure !== undefined })
+    claimPorts(view, service.id, resolved)
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
     const words = `version ${rollback.to} of ${spec.name} cannot be restored: ${error.message}`

@@ -8,6 +8,7 @@ import { hasEnded, lastGood } from '../../../model/rollout.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../model/service.js'
 import { resourcesIn } from '../../../model/task-defaults.js'
 import type { View } from '../../view.js'
+import { sharesOf } from '../task/census.js'
 
 const nothing = {
   services: 0,
@@ -26,23 +27,29 @@ export type Demand = Readonly<typeof nothing>
 
 export const demandNames = Object.keys(nothing) as readonly (keyof Demand)[]
 
-/** @param withRollbacks Counts a service whose rollout may still fail with the larger of its two versions. */
-export function demandIn(view: View, namespace: string, withRollbacks = false): Demand {
+/** @param counted `unfinished`: a service counts with the largest of its `versionsInUse`. */
+export function demandIn(view: View, namespace: string, counted: 'desired' | 'unfinished' = 'desired'): Demand {
   const settings = view.namespace(namespace) ?? {}
   const sum = { ...nothing }
   for (const service of view.servicesIn(namespace)) {
-    const own = demandOf(view, settings, service.spec, view.spec(service.id, service.specVersion) as ResolvedServiceSpec)
-    const good = withRollbacks ? rollbackTarget(view, service) : undefined
-    const other = good?.source === undefined ? own : demandOf(view, settings, good.source, good)
-    for (const name of demandNames) sum[name] += Math.max(own[name], other[name])
+    const versions = counted === 'desired' ? [currentOf(view, service)] : versionsInUse(view, service)
+    const demands = versions.map((resolved) => demandOf(view, settings, resolved.source ?? service.spec, resolved))
+    for (const name of demandNames) sum[name] += Math.max(...demands.map((demand) => demand[name]))
   }
   return sum
 }
 
-/** The version that the leader restores if the service's rollout fails. */
-export function rollbackTarget(view: View, { id, rollout, kept }: Service): ResolvedServiceSpec | undefined {
-  const good = rollout === undefined || hasEnded(rollout) ? undefined : lastGood(kept)
-  return good && view.spec(id, good.specVersion)
+/** The current version. Until its rollout ends, also the versions that still run, and the version that a failure would restore. */
+export function versionsInUse(view: View, service: Service): readonly ResolvedServiceSpec[] {
+  const { id, specVersion, rollout, kept } = service
+  if (rollout === undefined || hasEnded(rollout)) return [currentOf(view, service)]
+  const versions = new Set([specVersion, lastGood(kept)?.specVersion ?? specVersion])
+  for (const share of sharesOf(view.census(id))) if (share.holding > 0) versions.add(share.specVersion)
+  return [...versions].sort((a, b) => b - a).flatMap((version) => view.spec(id, version) ?? [])
+}
+
+function currentOf(view: View, { id, specVersion }: Service): ResolvedServiceSpec {
+  return view.spec(id, specVersion) as ResolvedServiceSpec
 }
 
 export function demandOf(view: View, settings: NamespaceSettings, spec: ServiceSpec, resolved: ResolvedServiceSpec): Demand {

@@ -86,10 +86,10 @@ export function refuseOverQuota(view: View, namespace: string | undefined, name:
   if (namespace === undefined || limit === undefined || growth.more <= 0) return
   const { subject, more, used = quotas[name].used?.(view, namespace) ?? 0 } = growth
   // Sums of fractions of processors are not exact.
-  if (used + more - limit < 1e-10 * (1 + Math.min(limit, 1e6))) return
+  if (used + more <= limit + 1e-9) return
   const [has, adds, most] = [used, more, limit].map((amount) => amountText(name, amount))
   const words = `${subject}: over the quota ${name} of namespace ${namespace}, which uses ${has} of ${most} and would need ${adds} more; use less, or ask the cluster's admin for skein namespace update ${namespace} --quota ${name}=…`
-  throw new SkeinError('ERR_SKEIN_OVER_QUOTA', words, { namespace, quota: name, limit, used, more })
+  throw new SkeinError('ERR_SKEIN_OVER_QUOTA', words, { namespace, quota: name, limit, used, more, subject })
 }
 
 export function usageOf(view: View, namespace: string): Readonly<Record<QuotaName, QuotaUse>> {

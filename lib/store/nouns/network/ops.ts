@@ -9,6 +9,7 @@ import {
   type Network,
   networksOfClusterMax,
 } from '../../../model/network.js'
+import { objectionsToNetwork, refuseObjections } from '../../../model/wall.js'
 import { anything, optional, type Reader, record, string } from '../../../wire/decode.js'
 import { mergeLabels } from '../../labels.js'
 import { type Need, operation } from '../../operation.js'
@@ -37,6 +38,8 @@ export const networkOps = {
         const words = `network ${name} exists already; use it, or choose another name`
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'network', name })
       }
+      const tenant = namespace === undefined ? undefined : tables.namespace(namespace)
+      if (tenant) refuseObjections(tenant.name, `network ${name}`, objectionsToNetwork(tenant, engine))
       refuseOverQuota(tables, namespace, 'networks', { subject: `network ${name}`, more: 1 })
       const size = tables.networkCount()
       if (size >= networksOfClusterMax) {

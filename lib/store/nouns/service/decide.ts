@@ -5,6 +5,7 @@ import { refuseCycle } from '../../../model/check-order.js'
 import { levelOf } from '../../../model/level.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
 import { haveSameVersion } from '../../../model/spec-change.js'
+import { addsBound } from '../../../model/task-defaults.js'
 import type { Op } from '../../command.js'
 import type { View } from '../../view.js'
 import { packSpec } from './forms.js'
@@ -43,7 +44,18 @@ function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
   if (isDeepStrictEqual(spec, was.spec)) return []
   // Compare the variables first. They can be very many, and a difference makes the other comparisons unnecessary.
   const isNewSpec = !isDeepStrictEqual(spec.task.env ?? {}, was.spec.task.env ?? {}) || !makesSameTasksToday(view, was, resolved)
-  return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec }]
+  const next = isNewSpec || was.namespace === undefined ? { resolved, isNewSpec } : withDefaultsOf(view, was, resolved)
+  return [{ op: 'service.write', id, spec, resolved: packSpec(next.resolved), was: was.version, isNewSpec: next.isNewSpec }]
+}
+
+/**
+ * A version keeps the reservations and limits that its tasks run with, although the namespace's defaults have changed.
+ * Only tasks that lack a bound altogether are replaced, because more of them would escape the quota.
+ */
+function withDefaultsOf(view: View, { id, specVersion }: Service, resolved: ResolvedServiceSpec) {
+  const { reserve, limit } = (view.spec(id, specVersion) ?? resolved).task
+  if (addsBound({ reserve, limit }, resolved.task)) return { resolved, isNewSpec: true }
+  return { resolved: { ...resolved, task: { ...resolved.task, reserve, limit } }, isNewSpec: false }
 }
 
 /** Ignores the variables, which the caller has already compared. */

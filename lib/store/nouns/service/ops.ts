@@ -18,6 +18,7 @@ import type { Draft } from '../../draft.js'
 import { type Need, operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { useBlobs } from '../blob/ops.js'
+import { admitService, behindWall } from '../namespace/admit.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { unpackSpec } from './forms.js'
 import { slotKey, specKey } from './keys.js'
@@ -105,7 +106,9 @@ export const serviceOps = {
     },
     (draft, op) => {
       const { id, spec, resolved: packed, was: version, isNewSpec, rollback } = op
-      const resolved = claimPorts(draft.tables, id, unpackSpec(packed, spec))
+      const wanted = unpackSpec(packed, spec)
+      admitService(draft.tables, { id, spec, resolved: wanted, isRescue: rollback?.failure !== undefined })
+      const resolved = claimPorts(draft.tables, id, wanted)
       refuseMissing(draft, resolved)
       useBlobs(draft, blobsOfTask(resolved.task), resolved.task.namespace)
       if (version === undefined) {
@@ -266,8 +269,8 @@ function serviceOf(draft: Draft, id: string): Service {
 }
 
 /**
- * Resolves a spec among the secrets, configs and networks of a namespace.
- * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC; ERR_SKEIN_NOT_FOUND if the spec names a missing secret, config or network
+ * Resolves a spec among the secrets, configs and networks of a namespace, and by its settings.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_NOT_ALLOWED; ERR_SKEIN_NOT_FOUND if the spec names a missing secret, config or network
  */
 export function resolveIn(view: View, namespace: string | undefined, spec: unknown): ReturnType<typeof resolveServiceSpec> {
   const idOf: IdFinder = (kind, name) => {
@@ -277,7 +280,9 @@ export function resolveIn(view: View, namespace: string | undefined, spec: unkno
     const words = `${kind} ${name}: there is none; create it before the service that uses it`
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind, ref: name })
   }
-  return resolveServiceSpec(spec, idOf, namespace)
+  const found = resolveServiceSpec(spec, idOf, namespace)
+  const tenant = namespace === undefined ? undefined : view.namespace(namespace)
+  return tenant === undefined ? found : { spec: found.spec, resolved: behindWall(tenant, found.spec, found.resolved) }
 }
 
 export function changedSince({ id, spec, version }: Service, expected: number): SkeinError<'ERR_SKEIN_VERSION_CONFLICT'> {

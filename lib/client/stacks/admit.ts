@@ -1,0 +1,82 @@
+/** Asks whether a stack's namespace admits a deploy, before any of it is written. */
+
+import { basename, dirname, relative } from 'node:path'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { type DeployPlan, namespaceLabel } from '../../compose/deploy-plan.js'
+import { originOf, refusalOfStack } from '../../compose/load-from.js'
+import type { Stack, StackConfig } from '../../compose/loaded-stack.js'
+import type { Setting } from '../../compose/places.js'
+import type { Service } from '../../contract/service-state.js'
+import type { Mount } from '../../model/mount.js'
+import type { InNamespace } from '../../model/namespace.js'
+import type { ServiceSpec } from '../../model/service.js'
+import { refuseObjections } from '../../model/wall.js'
+import type { Workflow } from '../workflow.js'
+import type { PayloadPlan } from './payloads.js'
+
+interface Writes extends Pick<Stack, 'networks'> {
+  readonly stack: Stack
+  readonly services: DeployPlan<Service>
+  readonly secrets: PayloadPlan
+  readonly configs: PayloadPlan
+}
+
+/** Undefined in `default`. An access key implies its namespace, so only the cluster's objects tell. */
+export async function namespaceOfDeploy(flow: Workflow, current: readonly InNamespace[]): Promise<string | undefined> {
+  return (current[0] ?? (await flow.cluster.networks.list({}, flow.call)).items[0])?.namespace
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, or ERR_SKEIN_NOT_ALLOWED for a stack without files; ERR_SKEIN_OVER_QUOTA */
+export async function admitDeploy(flow: Workflow, namespace: string, writes: Writes): Promise<void> {
+  const { stack, services: plan } = writes
+  const changed = new Map([...plan.create, ...plan.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
+  const sized = ({ name, data, labels }: StackConfig) => ({
+    name,
+    sizeBytes: data.length + Buffer.byteLength(Object.entries(labels).flat().join('')),
+  })
+  const change = {
+    services: stack.services.flatMap(({ name }) => changed.get(name) ?? []),
+    networks: writes.networks,
+    builds: stack.builds.map(({ service, labels, network }) => ({ image: service, labels, network })),
+    secrets: writes.secrets.create.map(sized),
+    configs: writes.configs.create.map(sized),
+  }
+  const origin = originOf(stack)
+  const problems = await flow.cluster.namespaces.check(change, flow.call).catch((error: unknown) => {
+    if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
+    const [kind, name = ''] = error.detail.subject.split(' ')
+    const place = origin?.placeOf({ kind: kind as Setting['kind'], name, path: '' })
+    const where = place === undefined ? '' : `${basename(place.file)}:${place.line}  `
+    throw new SkeinError(error.code, `${where}${error.message}; nothing was changed`, error.detail)
+  })
+  const [first] = problems
+  if (first === undefined) return
+  if (origin === undefined) refuseObjections(namespace, `${first.kind} ${first.name}`, problems)
+  else
+    throw refusalOfStack(
+      origin.files,
+      problems.map((problem) => ({ ...origin.placeOf(problem), why: problem.why })).sort((a, b) => a.line - b.line),
+    )
+}
+
+/**
+ * A namespace has no directories on the nodes. A writable directory below the stack's own, such as `./data`, becomes a volume.
+ * That does not depend on `host-paths`, so opening the group moves no data.
+ */
+export function withDataInVolumes(flow: Workflow, stack: Stack, spec: ServiceSpec, current: readonly Service[]): ServiceSpec {
+  const was = current.find(({ name }) => name === spec.name)?.spec
+  const dir = originOf(stack)?.dir ?? dirname(stack.file)
+  const moved = (mount: Mount): Mount => {
+    if (mount.type !== 'bind' || !mount.createSource || mount.readOnly) return mount
+    const path = relative(dir, mount.source)
+    if (!/^(?!\.\.(?:\/|$))[-\w./]+$/.test(path)) return mount
+    // Doubling the dots keeps `a/b` and `a.b` apart.
+    const source = `${stack.name}_dir.${path.replaceAll('.', '..').replaceAll('/', '.')}`
+    const isNew = !was?.task.mounts?.some((other) => other.type === 'volume' && other.source === source)
+    if (isNew) flow.note('volume', `${spec.name}: in a namespace, ./${path} is kept in the volume ${source}`)
+    const labels = { [namespaceLabel]: stack.name }
+    return { type: 'volume', source, target: mount.target, labels, ...(mount.shared && { shared: true }) }
+  }
+  const { mounts } = spec.task
+  return mounts === undefined ? spec : { ...spec, task: { ...spec.task, mounts: mounts.map(moved) } }
+}

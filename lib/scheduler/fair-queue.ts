@@ -1,0 +1,168 @@
+/**
+ * The order in which pending tasks get room: by priority, then by weighted dominant-resource fairness, then by age. Pure.
+ * A task that fits nowhere is passed over, and holds no room back.
+ * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011, algorithm 1 and §4.3.
+ */
+
+import { defaultNamespace, namespaceOf } from '../model/namespace.js'
+import type { Resources } from '../model/resources.js'
+import { dataOf } from '../model/volume.js'
+import type { View } from '../store/view.js'
+import type { Group } from './groups.js'
+import type { NodeTable } from './node-table.js'
+import type { PlacementStep } from './step.js'
+import { aheadNamedMax, type Turn, type Waiter } from './turn.js'
+
+type Place = (group: Group) => Iterable<PlacementStep>
+
+/** The pending groups of one namespace at one priority, oldest first. */
+interface Line {
+  readonly namespace: string
+  readonly groups: Group[]
+  /** The position in `groups`, and in that group's tasks. */
+  group: number
+  task: number
+  /** Tasks that this pass has tried. */
+  tried: number
+  share: number
+}
+
+/**
+ * A turn costs a look at every node. So a turn grows to this part of the tasks that its line has tried, which bounds the number
+ * of turns. The order is exact for a namespace's first 64 tasks in a pass, and within 3 % after that.
+ */
+const turnGrowth = 1 / 32
+
+/** A service's priority, held to its namespace's present ceiling. */
+export function priorityOf(view: View, { service, spec }: Pick<Group, 'service' | 'spec'>): number {
+  const { priority = 0 } = view.service(service)?.spec ?? {}
+  const { namespace } = spec.task
+  return namespace === undefined ? priority : Math.min(priority, view.namespace(namespace)?.priorityMax ?? 0)
+}
+
+/** Serves the groups of one pass. */
+export class FairQueue {
+  readonly #view: View
+  readonly #table: NodeTable
+  readonly #place: Place
+  /** The groups with tasks that found no node in their turn. */
+  readonly #left = new Map<Group, number[]>()
+
+  /** @param place Commits its assignments to `table`. */
+  constructor(view: View, table: NodeTable, place: Place) {
+    this.#view = view
+    this.#table = table
+    this.#place = place
+  }
+
+  /** @param groups Oldest first. */
+  *serve(groups: readonly Group[]): Generator<PlacementStep, void> {
+    const levels = new Map<number, Map<string, Line>>()
+    for (const group of groups) {
+      const [priority, namespace] = [priorityOf(this.#view, group), namespaceOf(group.spec.task)]
+      const lines = levels.get(priority) ?? new Map<string, Line>()
+      const line = lines.get(namespace) ?? { namespace, groups: [], group: 0, task: 0, tried: 0, share: 0 }
+      line.groups.push(group)
+      levels.set(priority, lines.set(namespace, line))
+    }
+    for (const [, lines] of [...levels].sort(([a], [b]) => b - a)) yield* this.#serveLevel([...lines.values()])
+    yield* this.#explain(groups.filter((group) => this.#left.has(group)))
+  }
+
+  *#serveLevel(lines: Line[]): Generator<PlacementStep, void> {
+    for (const line of lines) line.share = this.#weightedShare(line.namespace)
+    // The sort is stable, so the older line wins a tie.
+    lines.sort((a, b) => a.share - b.share)
+    for (let line = lines.shift(); line !== undefined; line = lines.shift()) {
+      yield* this.#takeTurn(line, lines[0]?.share ?? Number.POSITIVE_INFINITY)
+      if (line.group === line.groups.length) continue
+      const share = this.#weightedShare(line.namespace)
+      // A line whose share has not grown keeps its place.
+      const at = share === line.share ? 0 : lines.findLastIndex((other) => other.share <= share) + 1
+      line.share = share
+      lines.splice(at, 0, line)
+    }
+  }
+
+  /** Places as many tasks of the line's first group as keep its share at or below that of the next line, and at least one. */
+  *#takeTurn(line: Line, nextShare: number): Generator<PlacementStep, void> {
+    const group = line.groups[line.group] as Group
+    const step = this.#dominantPart(group.spec.task.reserve) / this.#weightOf(line.namespace)
+    const count = step === 0 ? group.tasks.length : Math.max(1, (nextShare - line.share) / step, line.tried * turnGrowth)
+    const tasks = group.tasks.slice(line.task, line.task + Math.floor(count))
+    const unplaced = new Set(tasks)
+    for (const { ops } of this.#place({ ...group, tasks })) {
+      for (const op of ops) if (op.op === 'tasks.assign') for (const task of op.tasks) unplaced.delete(task)
+      yield { ops, report: undefined }
+    }
+    line.task += tasks.length
+    const isHopeless = unplaced.size > 0 && this.#areAlike(group)
+    line.tried += tasks.length - (isHopeless ? unplaced.size : 0)
+    if (unplaced.size > 0) {
+      const left = this.#left.get(group) ?? []
+      for (const part of [unplaced, isHopeless ? group.tasks.slice(line.task) : []]) for (const task of part) left.push(task)
+      this.#left.set(group, left)
+    }
+    if (!isHopeless && line.task < group.tasks.length) return
+    line.group++
+    line.task = 0
+  }
+
+  /** True unless a task may be tied to a node of its own. If one task of such a group fits nowhere, none does. */
+  #areAlike({ service, spec }: Group): boolean {
+    const mayStay = this.#view.service(service)?.imageVolumesVersion !== undefined
+    return !spec.mode.isGlobal && !mayStay && dataOf(spec, service, 1).length === 0
+  }
+
+  /** Reports on what is left, in the order in which it would get the next room. */
+  *#explain(groups: readonly Group[]): Generator<PlacementStep, void> {
+    if (groups.length === 0) return
+    const waiting = groups.map((group) => ({ group, waiter: this.#waiterOf(group) }))
+    waiting.sort(({ waiter: a }, { waiter: b }) => b.priority - a.priority || a.share / a.weight - b.share / b.weight)
+    const largest = this.#largestHolder()
+    const ahead: Waiter[] = []
+    for (const { group, waiter } of waiting) {
+      const turn: Turn = { own: waiter, ahead: ahead.slice(0, aheadNamedMax), aheadCount: ahead.length, largest }
+      let lacksRoom = false
+      for (const { ops, report } of this.#place({ ...group, tasks: this.#left.get(group) ?? [] })) {
+        const waits = report?.reasons.some(({ kind }) => kind === 'cpu' || kind === 'memory') === true
+        lacksRoom ||= waits
+        yield { ops, report: report && waits ? { ...report, turn } : report }
+      }
+      if (lacksRoom) ahead.push(waiter)
+    }
+  }
+
+  #waiterOf(group: Group): Waiter {
+    const namespace = namespaceOf(group.spec.task)
+    const [share, weight] = [this.#shareOf(namespace), this.#weightOf(namespace)]
+    return { namespace, service: group.spec.name, priority: priorityOf(this.#view, group), share, weight }
+  }
+
+  #largestHolder(): Turn['largest'] {
+    let largest = { namespace: defaultNamespace, share: this.#shareOf(defaultNamespace) }
+    for (const namespace of this.#table.held.keys()) {
+      const share = this.#shareOf(namespace)
+      if (share > largest.share) largest = { namespace, share }
+    }
+    return largest
+  }
+
+  #weightedShare(namespace: string): number {
+    return this.#shareOf(namespace) / this.#weightOf(namespace)
+  }
+
+  #shareOf(namespace: string): number {
+    const held = this.#table.held.get(namespace)
+    return held === undefined ? 0 : this.#dominantPart(held)
+  }
+
+  #weightOf(namespace: string): number {
+    return this.#view.namespace(namespace)?.weight ?? 1
+  }
+
+  #dominantPart({ cpuNanos, memoryBytes }: Resources): number {
+    const { capacity } = this.#table
+    return Math.max(cpuNanos / (capacity.cpuNanos || 1), memoryBytes / (capacity.memoryBytes || 1))
+  }
+}

@@ -1,0 +1,47 @@
+/** A pending task's place among those that wait for processors or memory, and how `task why` words it. Pure. */
+
+/** A service whose tasks wait for room. */
+export interface Waiter {
+  readonly namespace: string
+  readonly service: string
+  readonly priority: number
+  /** The larger of the parts of the cluster's processors and memory that its namespace holds, from 0 to 1. */
+  readonly share: number
+  readonly weight: number
+}
+
+export interface Turn {
+  readonly own: Waiter
+  /** The first `aheadNamedMax` of the `aheadCount` services that get room earlier. */
+  readonly ahead: readonly Waiter[]
+  readonly aheadCount: number
+  /** The namespace that holds the largest share. */
+  readonly largest: Pick<Waiter, 'namespace' | 'share'>
+}
+
+export const aheadNamedMax = 3
+
+/** @param seesAll False for a caller who may learn no name and no number of another namespace. */
+export function describeTurn({ own, ahead, aheadCount, largest }: Turn, seesAll: boolean): string {
+  const isSeen = ({ namespace }: Pick<Waiter, 'namespace'>): boolean => seesAll || namespace === own.namespace
+  const names = ahead.map((other) => {
+    if (!isSeen(other)) return `tasks of another namespace (${causeOf(other, own)})`
+    const name = other.namespace === own.namespace ? other.service : `${other.service} of namespace ${other.namespace}`
+    return `${name} (${causeOf(other, own)})`
+  })
+  const more = aheadCount > ahead.length ? ` and ${seesAll ? `${aheadCount - ahead.length} more` : 'others'}` : ''
+  const place = ahead.length === 0 ? 'it is first in line' : `it waits behind ${[...new Set(names)].join(', ')}${more}`
+  const holder =
+    seesAll && largest.namespace !== own.namespace ? `, and ${largest.namespace} holds ${percent(largest.share)}` : ''
+  const standing = `namespace ${own.namespace} holds ${percent(own.share)} of the cluster at weight ${own.weight}${holder}`
+  return `${place}, with priority ${own.priority}; ${standing}; no task is stopped for it, and smaller tasks that fit go first`
+}
+
+function causeOf(other: Waiter, own: Waiter): string {
+  if (other.priority > own.priority) return 'higher priority'
+  return other.share / other.weight < own.share / own.weight ? 'smaller share' : 'waiting longer'
+}
+
+function percent(share: number): string {
+  return `${Math.round(share * 100)}%`
+}

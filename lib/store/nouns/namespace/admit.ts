@@ -1,0 +1,85 @@
+/** Lets a service into its namespace: the wall, the grants and the quotas. In `default` only others' grants bind. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import type { Namespace } from '../../../model/namespace.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../../model/service.js'
+import { resourcesIn } from '../../../model/task-defaults.js'
+import { closed, groupsOfSpec, objectionsToSpec, refuseObjections, ungranted } from '../../../model/wall.js'
+import type { View } from '../../view.js'
+import { type Demand, demandIn, demandNames, demandOf } from './demand.js'
+import { refuseOthersGrants } from './grants.js'
+import { findNamespace } from './queries.js'
+import { amountText, inUnit, quotaOf, refuseOverQuota } from './quotas.js'
+
+/** Rollouts and the leader's rollbacks may take a namespace this far over its quota. */
+const surgeFactor = 2
+
+/**
+ * The leader's part: judges the settings, notes the groups that they need, and adds the namespace's defaults.
+ * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED
+ */
+export function behindWall(tenant: Namespace, spec: ServiceSpec, resolved: ResolvedServiceSpec): ResolvedServiceSpec {
+  refuseObjections(tenant.name, `service ${spec.name}`, objectionsToSpec(tenant, spec, resolved))
+  const groups = groupsOfSpec(spec)
+  return { ...resolved, task: { ...resolved.task, ...resourcesIn(tenant, resolved.task) }, ...(groups.length > 0 && { groups }) }
+}
+
+export interface ServiceWrite {
+  readonly id: string
+  readonly spec: ServiceSpec
+  readonly resolved: ResolvedServiceSpec
+  /** The leader restores a version after a failed rollout. */
+  readonly isRescue: boolean
+}
+
+/**
+ * The part of apply, because the namespace or its use may have changed since the leader decided.
+ * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PORT_IN_USE
+ */
+export function admitService(view: View, { id, spec, resolved, isRescue }: ServiceWrite): void {
+  const { namespace } = resolved.task
+  if (namespace === undefined) {
+    refuseOthersGrants(view, resolved)
+    return
+  }
+  const tenant = findNamespace(view, namespace)
+  const subject = `service ${spec.name}`
+  const guarded = (resolved.groups ?? []).map((group) => ({ path: 'task', group }))
+  refuseObjections(namespace, subject, [...closed(tenant, guarded), ...ungranted(tenant, resolved)])
+  const more = growthOf(view, tenant, id, spec, resolved)
+  if (demandNames.every((name) => more[name] <= 0)) return
+  if (!isRescue) refuseGrowth(view, namespace, subject, demandIn(view, namespace), more)
+  refuseSurge(view, namespace, subject, demandIn(view, namespace, isRescue ? 'desired' : 'unfinished'), more)
+}
+
+/** What a spec adds to its namespace's use. @param id The service that it replaces, if there is one. */
+export function growthOf(
+  view: View,
+  tenant: Namespace,
+  id: string | undefined,
+  spec: ServiceSpec,
+  resolved: ResolvedServiceSpec,
+): Demand {
+  const was = id === undefined ? undefined : view.service(id)
+  const before = was && demandOf(view, tenant, was.spec, view.spec(was.id, was.specVersion) as ResolvedServiceSpec)
+  const more = { ...demandOf(view, tenant, spec, resolved) }
+  for (const name of demandNames) more[name] -= before?.[name] ?? 0
+  return more
+}
+
+/** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA */
+export function refuseGrowth(view: View, namespace: string, subject: string, used: Demand, more: Demand): void {
+  for (const name of demandNames)
+    refuseOverQuota(view, namespace, name, { subject, used: inUnit(name, used[name]), more: inUnit(name, more[name]) })
+}
+
+/** Without this bound, a tenant could keep any amount by pausing rollouts from large versions to small versions. */
+function refuseSurge(view: View, namespace: string, subject: string, held: Demand, growth: Demand): void {
+  for (const quota of demandNames) {
+    const [limit, used, more] = [quotaOf(view, namespace, quota), inUnit(quota, held[quota]), inUnit(quota, growth[quota])]
+    if (limit === undefined || more <= 0 || inUnit(quota, held[quota] + growth[quota]) <= surgeFactor * limit) continue
+    const [has, adds, most] = [used, more, limit].map((amount) => amountText(quota, amount))
+    const words = `${subject}: with its unfinished rollouts, namespace ${namespace} uses ${has} and would need ${adds} more, over twice its quota ${quota} of ${most}; finish them, use less, or ask the cluster's admin`
+    throw new SkeinError('ERR_SKEIN_OVER_QUOTA', words, { namespace, quota, limit, used, more, subject })
+  }
+}

@@ -1,0 +1,98 @@
+import '../support/short-watch.js'
+import { once } from 'node:events'
+import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { inlineDriver } from '../../lib/index.js'
+import { eventually, freshDir, startPeer } from './support.js'
+
+const drivers = [inlineDriver({ functions: { serve: async ({ signal }) => void (await once(signal, 'abort')) } })]
+const peer = await startPeer(t, { drivers })
+const task = { driver: 'inline', command: ['serve'] }
+
+const closed = `services:
+  web:
+    image: app
+    privileged: true
+    secrets: [key]
+    networks: [back]
+    volumes:
+      - data:/data
+      - /etc:/host
+    ports:
+      - 8000:80
+      - 22:22
+    x-skein-routes: [other.test]
+    deploy:
+      x-skein-priority: 7
+  tool:
+    command: [sh]
+    x-skein-driver: process
+networks:
+  back:
+    ipam: { config: [{ subnet: 192.0.2.0/24 }] }
+volumes: { data: {} }
+secrets:
+  key: { file: ./key }
+`
+
+t.test('a deploy that the namespace does not admit names its lines, and leaves nothing behind', async (t) => {
+  await peer.namespaces.create({ name: 'team', ports: [8000], quota: { tasks: 2 } })
+  const team = peer.namespace('team')
+  const source = { name: 'app', text: closed, files: { key: 'x' } }
+  for (const call of [team.stacks.plan, team.stacks.deploy]) {
+    const error = await call(source).catch((error) => error)
+    t.equal(error.code, 'ERR_SKEIN_INVALID_STACK', error.message)
+    t.strictSame(
+      error.detail.problems.map(({ line }: { line: number }) => line),
+      [4, 9, 12, 13, 15, 18, 21],
+    )
+    t.match(error.message, /compose.yaml:4 +services.web.privileged: needs privileged.*the cluster's admin can run/)
+  }
+  const text = 'services:\n  a: { image: app, secrets: [key] }\n  b: { image: app, scale: 2 }\nsecrets: { key: { file: ./key } }'
+  for (const call of [team.stacks.plan, team.stacks.deploy])
+    await t.rejects<unknown>(call({ ...source, text }), {
+      code: 'ERR_SKEIN_OVER_QUOTA',
+      message: /^compose.yaml:3 +service app_b: over the quota tasks .* uses 1 of 2 and would need 2 more/,
+    })
+  await peer.namespaces.remove('team')
+})
+
+t.test('the shop needs only its host name', async (t) => {
+  await peer.namespaces.create({ name: 'shop', hosts: ['shop.localhost'], quota: { cpus: 2, memoryBytes: 2 ** 31 } })
+  const dir = freshDir(t)
+  cpSync('examples/shop', dir, { recursive: true, filter: (path) => !/\/(?:data|node_modules)$/.test(path) })
+  mkdirSync(join(dir, 'secrets'), { recursive: true })
+  for (const name of ['db_password', 'receipt_key']) writeFileSync(join(dir, 'secrets', name), 'x')
+  const file = ['compose.yaml', 'compose.yml'].map((name) => join(dir, name)).find(existsSync) as string
+  const plan = await peer.namespace('shop').stacks.plan({ file })
+  const cache = plan.create.find(({ name }) => name === 'shop_cache')
+  t.match(cache?.task.mounts, [{ type: 'volume', source: 'shop_dir.data' }])
+})
+
+t.test('the wall and the quotas bind every way of writing a service, whoever calls', async (t) => {
+  await peer.namespaces.create({ name: 'blog', quota: { tasks: 2 } })
+  const { services, tasks, images } = peer.namespace('blog')
+  const web = { name: 'web', task }
+  const notAllowed = { code: 'ERR_SKEIN_NOT_ALLOWED' }
+  for (const write of [services.create, services.ensure, services.plan]) await t.rejects<unknown>(write(web), notAllowed)
+  await t.rejects(images.build({ image: 'app', context: { Dockerfile: 'FROM scratch' }, network: 'host' }), notAllowed)
+  await peer.namespaces.update('blog', { allow: ['process'] })
+  const { version } = await services.create(web)
+  await t.rejects(services.replace('web', { ...web, priority: 1 }, version), { ...notAllowed, message: /--priority-max 1/ })
+  await t.rejects(services.create({ name: 'free', task, labels: { 'skein.pre-deploy.service': 'x' } }), notAllowed)
+  await t.rejects(services.scale('web', 3), { code: 'ERR_SKEIN_OVER_QUOTA', detail: { used: 1, more: 2, limit: 2 } })
+  const results = await Promise.allSettled(['a', 'b', 'c'].map((name) => services.create({ name, task })))
+  t.equal(results.filter(({ status }) => status === 'fulfilled').length, 1)
+
+  await peer.namespaces.update('blog', { quota: { tasks: null } })
+  t.match((await peer.namespaces.get('blog')).usage.tasks, { used: 2, limit: 1_000 })
+  const huge = { name: 'huge', task: { ...task, resources: { reserve: { cpus: 60_000 } } } }
+  await peer.services.create({ ...huge, priority: 1 })
+  await services.create(huge)
+  const why = () => tasks.why('huge.1').catch(() => undefined)
+  await eventually(
+    'the task has a place in line',
+    async () => (await why())?.text.includes('behind huge of namespace default') || undefined,
+  )
+})
