@@ -82,6 +82,7 @@ const simulations = [
 /** These files start first, so that no processor waits for one of them at the end. */
 export const longest = [
   'system/shop-tutorial',
+  'system/namespaces',
   'system/names-containers',
   'system/voting-app',
   'system/packets',

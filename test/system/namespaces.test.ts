@@ -189,27 +189,45 @@ t.test('a tenant runs and builds on only the images that it built or may pull', 
   t.equal((await addressesOf(one, 'north', 'pulled')).length, 2, 'a further task needs no registry')
 })
 
-t.test('a later namespace of the same name inherits no data', { timeout: 300_000 }, async (t) => {
-  const mounts = [{ type: 'volume', source: 'data', target: '/data' }] as const
-  await one.docker.createVolume({ Name: 'data' })
-  const first = await tenant('east')
-  await first.services.create(serving('store', { mounts }), { wait: true })
-  const [{ copies: [copy] = [] } = {}] = (await first.volumes.list()).items
-  const engineName = /volumes\/([^/]+)\/_data/.exec(copy?.mountpoint ?? '')?.[1] ?? ''
-  t.match(engineName, /^skein-ns\.east\.\w+\.data$/)
-  for (const cluster of [south, admin])
-    for (const name of ['data', engineName]) await t.rejects(cluster.volumes.remove(name), { code: 'ERR_SKEIN_NOT_FOUND' })
-  await first.services.remove('store', { wait: true })
-  await eventually('the tasks are gone', async () => (await first.tasks.list()).items.length === 0)
-  await t.rejects(admin.namespaces.remove('east'), { message: /volumes: data\)/ })
-  await first.volumes.remove('data')
-  await admin.namespaces.remove('east')
+t.test(
+  'a later namespace of the same name inherits no data, and an external volume is its own if it has one',
+  { timeout: 300_000 },
+  async (t) => {
+    const mounts = [{ type: 'volume', source: 'data', target: '/data' }] as const
+    await one.docker.createVolume({ Name: 'data' })
+    const first = await tenant('east')
+    await first.services.create(serving('store', { mounts }), { wait: true })
+    const [{ copies: [copy] = [] } = {}] = (await first.volumes.list()).items
+    const engineName = /volumes\/([^/]+)\/_data/.exec(copy?.mountpoint ?? '')?.[1] ?? ''
+    t.match(engineName, /^skein-ns\.east\.\w+\.data$/)
+    for (const cluster of [south, admin])
+      for (const name of ['data', engineName]) await t.rejects(cluster.volumes.remove(name), { code: 'ERR_SKEIN_NOT_FOUND' })
+    await first.services.remove('store', { wait: true })
+    await eventually('the tasks are gone', async () => (await first.tasks.list()).items.length === 0)
+    await t.rejects(admin.namespaces.remove('east'), { message: /volumes: data\)/ })
+    await first.volumes.remove('data')
+    await admin.namespaces.remove('east')
 
-  // A node that was away still has the volume.
-  await one.docker.createVolume({ Name: engineName })
-  const { Mountpoint } = await one.docker.getVolume(engineName).inspect()
-  writeFileSync(join(Mountpoint, 'old'), '')
-  const second = await tenant('east')
-  await second.services.create(serving('store', { mounts }), { wait: true })
-  t.equal(await sh(second, 'store', 'ls /data'), '')
-})
+    // A node that was away still has the volume.
+    await one.docker.createVolume({ Name: engineName })
+    const { Mountpoint } = await one.docker.getVolume(engineName).inspect()
+    writeFileSync(join(Mountpoint, 'old'), '')
+    const second = await tenant('east')
+    await second.services.create(serving('store', { mounts }), { wait: true })
+    t.equal(await sh(second, 'store', 'ls /data'), '')
+
+    writeFileSync(join((await one.docker.getVolume('data').inspect()).Mountpoint, 'foreign'), '')
+    const file = join(lab.dir(), 'compose.json')
+    const reader = {
+      image: busybox,
+      command: 'sleep 1000',
+      stop_signal: 'SIGKILL',
+      volumes: ['data:/data'],
+      deploy: { placement: onOne },
+    }
+    writeFileSync(file, JSON.stringify({ name: 'old', services: { reader }, volumes: { data: { external: true } } }))
+    await admin.namespaces.update('south', { allow: ['foreign-volumes'] })
+    await Promise.all([second, south].map((cluster) => cluster.stacks.deploy({ file })))
+    t.strictSame([await sh(second, 'old_reader', 'ls /data'), await sh(south, 'old_reader', 'ls /data')], ['', 'foreign'])
+  },
+)
