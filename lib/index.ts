@@ -69,6 +69,7 @@ export type {
   SecretSpec,
   Secrets,
 } from './contract/payloads.js'
+export type { StackChange, StackRelease } from './contract/releases.js'
 export type { ServiceVersion } from './contract/rollouts.js'
 export type { Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'
 export type { JobStatus, PastRun, Rollout, Service } from './contract/service-state.js'
@@ -79,7 +80,7 @@ export type {
   PlanOptions,
   RemovedStack,
   RemoveStackOptions,
-  StackChange,
+  RollbackPlanOptions,
   StackDetails,
   StackDiff,
   StackEvent,
@@ -87,6 +88,7 @@ export type {
   StackFromText,
   StackNotes,
   StackPlan,
+  StackRollbackOptions,
   StackSource,
   StackSummary,
   Stacks,

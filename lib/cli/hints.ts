@@ -5,10 +5,7 @@ const commands: ReadonlyMap<string, string> = new Map([
   ['inspect', 'it stands behind a noun: skein service inspect NAME, skein task inspect NAME'],
   ['logs', 'it stands behind a noun: skein service logs NAME, skein task logs NAME'],
   ['ps', 'skein service ps NAME lists the tasks of a service, skein task ls all'],
-  [
-    'rollback',
-    'skein service inspect NAME shows the spec before the last change as "previous"; skein service update NAME --flag … puts settings back',
-  ],
+  ['rollback', 'it stands behind a noun: skein service rollback NAME, skein stack rollback NAME'],
   ['run', 'skein service create -- COMMAND...'],
   ['set', 'skein kv put KEY VALUE'],
   ['start', 'skein service scale NAME=1, or restart for what has given up'],

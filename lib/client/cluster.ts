@@ -21,6 +21,7 @@ import { namespacesOver } from './namespaces.js'
 import { networksOver } from './networks.js'
 import { nodesOver } from './nodes.js'
 import { payloadsOver } from './payloads.js'
+import { releasesOver } from './releases.js'
 import { servicesOver } from './services.js'
 import { tasksOver } from './tasks.js'
 import { topicsOver } from './topics/topics.js'
@@ -47,6 +48,7 @@ export function clusterOver(
     access: accessOver(calls),
     namespaces: namespacesOver(calls),
     networks: networksOver(calls),
+    releases: releasesOver(calls),
     ...payloadsOver(calls),
     ...imagesOver(calls),
     blobs: blobsOver(calls),

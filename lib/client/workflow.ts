@@ -10,11 +10,13 @@ import type { Cluster } from '../contract/cluster.js'
 import type { Coordination } from '../contract/leases.js'
 import type { Services } from '../contract/services.js'
 import type { LongCall, Remark, WaitEvent } from '../contract/waiting.js'
+import type { ReleaseCalls } from './releases.js'
 
 /** The calls of `Cluster` that workflows are made of. A workflow has no other way to the managers. */
 export interface PlainCalls
   extends Omit<Cluster, keyof Coordination | 'services' | 'stacks' | 'waitFor' | 'doctor' | 'level' | 'namespace'> {
   readonly services: Omit<Services, 'wait' | 'run' | 'addresses'>
+  readonly releases: ReleaseCalls
 }
 
 export interface WorkflowWorld {

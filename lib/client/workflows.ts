@@ -32,8 +32,9 @@ export function withWorkflows(
   const world = { cluster, clock, logger }
   const serviceOf = async (service: string | Service, o: Call | undefined): Promise<Service> =>
     typeof service === 'object' && service !== null ? service : await cluster.services.get(service, withoutRequestId(o))
+  const { releases, ...plain } = cluster
   return {
-    ...cluster,
+    ...plain,
     services: {
       ...cluster.services,
       wait: (changed, o) => waitForServices(world, changed, o),
@@ -53,6 +54,9 @@ export function withWorkflows(
     stacks: {
       deploy: async (source, o) => await (await loadDeploys()).deployStack(world, source, o),
       plan: async (source, o) => await (await loadDeploys()).planStack(world, source, o),
+      history: releases.history,
+      rollback: async (name, o) => await (await loadDeploys()).rollBackStack(world, name, o),
+      planRollback: async (name, o) => await (await loadDeploys()).planRollback(world, name, o),
       list: (o) => listStacks(cluster, o),
       get: (name, o) => getStack(cluster, name, o),
       remove: (name, o) => removeStacks(world, name, o),

@@ -18,6 +18,7 @@ import { namespaceVerbs } from './namespaces.js'
 import { networkVerbs } from './networks.js'
 import { nodeVerbs } from './nodes.js'
 import { payloadVerbs } from './payloads.js'
+import { releaseVerbs } from './releases.js'
 import { rolloutVerbs } from './rollouts.js'
 import { routeVerbs } from './routes.js'
 import { serviceVerbs } from './services.js'
@@ -43,6 +44,7 @@ export const verbs = {
   ...networkVerbs,
   ...nodeVerbs,
   ...payloadVerbs,
+  ...releaseVerbs,
   ...rolloutVerbs,
   ...routeVerbs,
   ...serviceVerbs,

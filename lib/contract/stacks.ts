@@ -7,6 +7,7 @@ import type { Call } from './call.js'
 import type { Network } from './networks.js'
 import type { List } from './objects.js'
 import type { Config, Secret } from './payloads.js'
+import type { StackChange, StackRelease } from './releases.js'
 import type { Service } from './service-state.js'
 import type { GoalOutcome, LongCall, ServiceOutcome, WaitEvent } from './waiting.js'
 
@@ -38,6 +39,24 @@ export interface Stacks {
    */
   plan(source: StackSource, o?: PlanOptions): Promise<StackPlan>
   /**
+   * The stack's kept releases, newest first. Each deploy or rollback that changes something is one.
+   * @example
+   * for (const { number, at, by, outcome } of (await cluster.stacks.history('shop')).items) console.log(number, at, by, outcome)
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the cluster's level is below 5)
+   */
+  history(name: string, o?: Call): Promise<List<StackRelease>>
+  /**
+   * Brings back an earlier release with its images, secrets and configs, and removes the services that were added since. It
+   * waits and reports as `deploy` does, and is itself a new release.
+   * @example
+   * const { release, rollbackTo } = await cluster.stacks.rollback('shop')
+   * @throws ERR_SKEIN_PRECONDITION (no earlier release has succeeded), ERR_SKEIN_INVALID_OPTION (`to` is not kept),
+   * ERR_SKEIN_NOT_FOUND (the stack, or something that the release needs and that was removed by hand), and as `deploy`
+   */
+  rollback(name: string, o?: StackRollbackOptions): Promise<DeployResult>
+  /** Works out what `rollback` would do, and changes nothing. */
+  planRollback(name: string, o?: RollbackPlanOptions): Promise<StackPlan>
+  /**
    * The stacks that have services, by name.
    * @example
    * for (const { name, running, desired } of (await cluster.stacks.list()).items) console.log(name, running, desired)
@@ -52,8 +71,8 @@ export interface Stacks {
    */
   get(name: string, o?: Call): Promise<StackDetails>
   /**
-   * Removes the services, secrets, configs and networks of one stack or several, and waits until their processes have ended.
-   * Volumes stay, and so does a network that another stack uses.
+   * Removes the services, secrets, configs, networks and history of one stack or several, and waits until their processes have
+   * ended. Volumes stay, and so does a network that another stack uses.
    * @example
    * await cluster.stacks.remove('shop')
    * @throws ERR_SKEIN_NOT_FOUND before anything is removed, ERR_SKEIN_PRECONDITION (another stack uses a secret or config),
@@ -114,6 +133,13 @@ export interface DeployOptions extends PlanOptions {
   readonly confirm?: ((diff: StackDiff) => boolean | Promise<boolean>) | undefined
 }
 
+export interface RollbackPlanOptions extends LongCall<StackEvent> {
+  /** The `number` of a release. Default: the last release that succeeded before the newest. */
+  readonly to?: number | undefined
+}
+
+export interface StackRollbackOptions extends RollbackPlanOptions, Pick<DeployOptions, 'wait' | 'ifVersion' | 'confirm'> {}
+
 export interface RemoveStackOptions extends LongCall<StackEvent> {
   /** With false, does not wait for the end of the last processes. Default true. */
   readonly wait?: boolean | undefined
@@ -133,6 +159,8 @@ export interface StackDiff extends StackNotes {
   readonly stack: string
   /** Stands for the present state of the stack's services. See `ifVersion`. */
   readonly version: number
+  /** For a rollback, the release that it restores. */
+  readonly rollbackTo?: number
   /** False if a deploy would change nothing. */
   readonly hasChanges: boolean
   /** The specs of the services that do not exist yet. */
@@ -154,20 +182,14 @@ export interface StackPlan extends StackDiff {
   readonly services: readonly ServicePlan[]
 }
 
-/** One change of one object, by its name in the cluster. */
-export interface StackChange {
-  /** The sort of object that changes. */
-  readonly kind: 'service' | 'network' | 'secret' | 'config'
-  /** What happens to the object. */
-  readonly action: 'create' | 'update' | 'remove'
-  /** The object's name in the cluster. */
-  readonly name: string
-}
-
 /** What a deploy has done. Each list holds names in the cluster; `created`, `updated`, `unchanged` and `removed` are services. */
 export interface DeployResult extends StackNotes {
   /** The stack's name. */
   readonly stack: string
+  /** The number of the new release. Absent if nothing has changed, and below level 5. */
+  readonly release?: number
+  /** For a rollback, the release that it restores. */
+  readonly rollbackTo?: number
   /** The names of the new networks. */
   readonly networksCreated: readonly string[]
   /** The names of the new secrets. */

@@ -56,6 +56,8 @@ export interface Quota {
   readonly machineBytes?: number
   /** The leader's backlog of recent messages, counting 512 bytes more for each. The oldest make room. */
   readonly topicBytes?: number
+  /** The histories of all stacks. At this size the oldest releases go early. */
+  readonly releaseBytes?: number
 }
 
 export type QuotaName = keyof Quota

@@ -158,6 +158,11 @@ function needsPeers(): never {
   throw new Error('this call is tested against real peers')
 }
 
+/** The fake keeps no releases, like a manager of release 0.4.0. */
+async function tooOld(): Promise<never> {
+  throw new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'no such method', { method: 'releases' })
+}
+
 /** An in-memory Cluster that is realistic enough to test the command line without peers. */
 export function fakeCluster(state: FakeState, clock: Clock): Cluster {
   return {
@@ -205,6 +210,7 @@ function plainCalls(state: FakeState): PlainCalls {
       update: needsPeers,
       remove: needsPeers,
     },
+    releases: { history: tooOld, target: tooOld, begin: tooOld, report: tooOld, forget: tooOld },
     // The fake has no registry, so every tag stays as it is.
     ...imagesOver(
       callsOver(

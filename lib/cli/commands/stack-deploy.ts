@@ -1,7 +1,8 @@
 /** `skein stack deploy` and `skein deploy`. */
 import { isSkeinError } from '../../base/errors.js'
 import type { Stack } from '../../compose/loaded-stack.js'
-import type { DeployResult, StackDiff } from '../../contract/stacks.js'
+import type { DeployResult, StackDiff, StackEvent } from '../../contract/stacks.js'
+import type { LongCall } from '../../contract/waiting.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { reachedText } from '../progress.js'
 import { addressLines, failureWith, outcomeValues } from '../service-outcomes.js'
@@ -27,13 +28,23 @@ export async function deploy(session: Session, name: string | undefined, flags: 
 export async function deployStack(session: Session, loaded: Stack, flags: DeployFlags): Promise<ExitCode> {
   const { prune, build, ifVersion, detach, isConfirming } = flags
   const { stacks } = await session.cluster()
+  const ask = isConfirming ? (diff: StackDiff) => confirm(session, diff, flags) : undefined
+  return await showDeploy(session, (call) =>
+    stacks.deploy({ loaded }, { ...call, prune, build, ifVersion, wait: !detach, confirm: ask }),
+  )
+}
+
+/** Runs a deploy or a rollback with its progress, and prints the result. */
+export async function showDeploy(
+  session: Session,
+  run: (call: LongCall<StackEvent>) => Promise<DeployResult>,
+): Promise<ExitCode> {
   let partial: DeployResult | undefined
   const call = shownStackCall(session, (result) => {
     partial = result
   })
-  const ask = isConfirming ? (diff: StackDiff) => confirm(session, diff, flags) : undefined
   try {
-    printResult(session, await stacks.deploy({ loaded }, { ...call, prune, build, ifVersion, wait: !detach, confirm: ask }))
+    printResult(session, await run(call))
     return exitCodes.done
   } catch (error) {
     if (partial !== undefined) throw failureWith(session, error, partial.services, factsOf(partial))

@@ -1,4 +1,5 @@
 /** `skein stack plan`: what a deploy would do. Changes nothing. */
+import type { StackPlan } from '../../contract/stacks.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../plan-text.js'
 import type { Session } from '../session.js'
@@ -20,20 +21,25 @@ export async function planStack(
   const loaded = await readStackFiles(session, name, flags)
   const { stacks } = await session.cluster()
   const plan = await stacks.plan({ loaded }, { ...shownStackCall(session), prune: flags.prune, build: flags.build })
-  const { stack, version, services: plans } = plan
+  return printPlan(session, plan, flags)
+}
+
+export function printPlan(session: Session, plan: StackPlan, flags: { readonly exitCode?: boolean }): ExitCode {
+  const { stack, version, rollbackTo, services: plans } = plan
   const built = plan.builds.map(({ service }) => service)
   const unchanged = plan.unchanged.map((service) => service.name).filter((each) => !built.includes(each))
   const definitions = definitionLines(plan)
   const lines = [
+    ...(rollbackTo === undefined ? [] : [`${stack} would return to release ${rollbackTo}`]),
     ...definitions,
     ...plans.flatMap(planLines),
     ...built.map((each) => `${each}: its steps depend on the image that the deploy builds`),
     ...unchanged.filter((each) => !plans.some((other) => other.name === each)).map((each) => `${each}: no change`),
     ...plan.remove.map((service) => `${service.name}: remove, and stop ${service.running} running`),
-    `nothing was changed; to deploy only from this state, add --if-version ${version}`,
+    `nothing was changed; to ${rollbackTo === undefined ? 'deploy' : 'roll back'} only from this state, add --if-version ${version}`,
   ]
   const removed = plan.remove.map((service) => service.name)
-  const value = { stack, version, definitions, services: plans.map(planValue), built, unchanged, removed }
+  const value = { stack, version, rollbackTo, definitions, services: plans.map(planValue), built, unchanged, removed }
   session.output.value(value, lines, String(version))
   return flags.exitCode ? planExitCode(plans, { hasOtherChanges: plan.hasChanges }) : exitCodes.done
 }

@@ -45,7 +45,9 @@ export function shownStackCall(session: Session, onFailed?: (result: DeployResul
         break
       case 'halted': {
         const sofar = doneLines({ ...event.result, unchanged: [] }).join(', ') || 'nothing'
-        output.say(`the deploy stopped half way; confirmed so far: ${sofar}; the same command goes on from here`)
+        const { rollbackTo } = event.result
+        const [what, more] = rollbackTo === undefined ? ['deploy', ''] : ['rollback', ` with --to ${rollbackTo}`]
+        output.say(`the ${what} stopped half way; confirmed so far: ${sofar}; the same command${more} goes on from here`)
         break
       }
       case 'restoring':

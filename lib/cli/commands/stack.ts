@@ -1,4 +1,4 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { List } from '../../contract/objects.js'
@@ -7,7 +7,7 @@ import type { Task } from '../../contract/tasks.js'
 import { stackLabel } from '../../model/stack-label.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { planVersion } from '../flags.js'
+import { count, planVersion } from '../flags.js'
 import { exitCodeWords } from '../plan-text.js'
 import type { Column } from '../print.js'
 import { reachedText } from '../progress.js'
@@ -15,6 +15,7 @@ import type { Session } from '../session.js'
 import { serviceColumns } from './service.js'
 import { type DeployFlags, deploy } from './stack-deploy.js'
 import { addFileOptions, printConfig } from './stack-files.js'
+import { history, rollBackStack } from './stack-history.js'
 import { planStack } from './stack-plan.js'
 import { shownStackCall } from './stack-progress.js'
 import { compare, inSlotOrder, taskColumns } from './task.js'
@@ -37,6 +38,18 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('--prune', 'as for deploy')
     .option('--exit-code', exitCodeWords)
     .action(act(planStack))
+  add('history <stack>', 'list its releases: who deployed what, when, and how it ended').action(act(history))
+  add('rollback <stack>', 'return to an earlier release with its images, secrets and configs, and wait')
+    .option(
+      '--to <release>',
+      'a release from skein stack history (default: the last one that succeeded before the newest)',
+      count,
+    )
+    .option('--plan', 'show what would happen, and change nothing')
+    .addOption(new Option('--exit-code', `as --plan, and ${exitCodeWords}`).implies({ plan: true }))
+    .option('--if-version <version>', 'refuse if the stack has changed since this plan', planVersion)
+    .option('-d, --detach', 'do not wait until they run')
+    .action(act(rollBackStack))
   add('ls', 'list the stacks').addOption(allNamespacesOption()).action(act(list))
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
   add('services <stack>', 'list the services of a stack').action(act(services))

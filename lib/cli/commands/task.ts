@@ -25,7 +25,11 @@ export function addTaskCommands(program: Command, act: Act): void {
 const failed: ReadonlySet<TaskState> = new Set(['failed', 'rejected', 'orphaned'])
 
 /** Shortens the digest to twelve digits, as Docker does. */
-const imageColumn: Column<Task> = { head: 'IMAGE', text: ({ image = '-' }) => image.replace(/(@\w+:\w{12})\w+/, '$1') }
+export function shortImage(image: string): string {
+  return image.replace(/(@\w+:\w{12})\w+/, '$1')
+}
+
+const imageColumn: Column<Task> = { head: 'IMAGE', text: ({ image = '-' }) => shortImage(image) }
 
 export function taskColumns(nowMs: number, tasks: readonly Task[]): readonly Column<Task>[] {
   return [

@@ -1,21 +1,27 @@
 /** What a deploy has done so far. Its result is made from this record, also after a failure. */
 import type { Stack } from '../../compose/loaded-stack.js'
-import type { DeployResult, StackChange, StackEvent } from '../../contract/stacks.js'
+import type { StackChange } from '../../contract/releases.js'
+import type { DeployResult, StackEvent } from '../../contract/stacks.js'
 import type { GoalOutcome } from '../../contract/waiting.js'
 import { ServiceOutcomes } from '../waiting/service-outcomes.js'
 import type { Workflow } from '../workflow.js'
+import type { OpenRelease } from './open-release.js'
 
 export class DeployRecord {
   readonly outcomes: ServiceOutcomes
+  readonly release: OpenRelease
   readonly unchanged: string[] = []
   readonly ended: GoalOutcome[] = []
   /** By the name of the service. */
   readonly addresses = new Map<string, readonly string[]>()
   readonly #flow: Workflow<StackEvent>
   readonly #stack: Stack
+  readonly #rollbackTo: number | undefined
   readonly #changes = new Map<string, StackChange>()
 
-  constructor(flow: Workflow<StackEvent>, stack: Stack) {
+  constructor(flow: Workflow<StackEvent>, stack: Stack, release: OpenRelease, rollbackTo: number | undefined) {
+    this.release = release
+    this.#rollbackTo = rollbackTo
     this.outcomes = new ServiceOutcomes(flow)
     this.#flow = flow
     this.#stack = stack
@@ -55,6 +61,8 @@ export class DeployRecord {
     const services = this.outcomes.entries().map((each) => ({ ...each, addresses: this.addresses.get(each.service.name) ?? [] }))
     return {
       stack: this.#stack.name,
+      ...(this.release.number !== undefined && { release: this.release.number }),
+      ...(this.#rollbackTo !== undefined && { rollbackTo: this.#rollbackTo }),
       networksCreated: names('network', 'create'),
       secretsCreated: names('secret', 'create'),
       secretsUpdated: names('secret', 'update'),

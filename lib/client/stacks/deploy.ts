@@ -1,6 +1,8 @@
 /** `stacks.deploy`: compares a stack with what the cluster has, and carries out the difference. */
 import { isSkeinError, SkeinError } from '../../base/errors.js'
+import type { Stack } from '../../compose/loaded-stack.js'
 import { invalidOption } from '../../contract/call-options.js'
+import type { RollbackTarget } from '../../contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../contract/stacks.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { addressesOf } from '../waiting/addresses.js'
@@ -9,6 +11,7 @@ import { noteUnreachableNames } from '../waiting/unreachable-names.js'
 import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
 import { DeployRecord } from './deploy-record.js'
 import { withImagesBuilt } from './images.js'
+import { OpenRelease } from './open-release.js'
 import { removeOutdated } from './payloads.js'
 import { diffOf, versionOf } from './plan.js'
 import { type PreparedDeploy, prepareDeploy } from './prepare.js'
@@ -16,6 +19,8 @@ import { ServiceWriter } from './service-writer.js'
 import { loadSource } from './source.js'
 
 const kinds = ['secret', 'config'] as const
+/** A deploy starts over each time another deploy of the stack has written first. Each of those costs it about two attempts. */
+const beginAttemptsMax = 50
 
 export async function deployStack(
   world: WorkflowWorld,
@@ -23,33 +28,76 @@ export async function deployStack(
   o: DeployOptions | undefined,
 ): Promise<DeployResult> {
   const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, ['prune', 'build', 'wait', 'ifVersion', 'confirm'])
+  const options = checkDeployOptions(flow, o)
+  return await deployLoaded(flow, await loadSource(flow, source), options)
+}
+
+type CheckedOptions = ReturnType<typeof checkDeployOptions>
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
   const { prune = false, build = true, wait = true, ifVersion, confirm } = o ?? {}
   refuseNonFlags(flow.name, { prune, build, wait })
   if (ifVersion !== undefined && !Number.isInteger(ifVersion))
     throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
   if (confirm !== undefined && typeof confirm !== 'function')
     throw invalidOption('confirm', `${flow.name}: confirm: expected a function`, undefined)
-  const given = await loadSource(flow, source)
-  let prepared = await prepareDeploy(flow, given, { prune, build })
-  refuseChangedStack(prepared, ifVersion)
-  if (confirm !== undefined && (await flow.within(confirm(diffOf(prepared)))) !== true)
+  return { prune, build, wait, ifVersion, confirm }
+}
+
+/** @param target The release that `given` was made from, in a rollback. */
+export async function deployLoaded(
+  flow: Workflow<StackEvent>,
+  given: Stack,
+  o: CheckedOptions,
+  target?: RollbackTarget,
+): Promise<DeployResult> {
+  const { wait, ifVersion, confirm } = o
+  const first = await prepareDeploy(flow, given, o)
+  refuseChangedStack(first, ifVersion)
+  if (
+    confirm !== undefined &&
+    (await flow.within(confirm({ ...diffOf(first), ...(target && { rollbackTo: target.number }) }))) !== true
+  )
     throw new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${given.name} was not confirmed; nothing was changed`, {
       what: 'confirm',
     })
-  const { builds } = prepared.stack
+  const { builds } = first.stack
+  const built = builds.length > 0 ? await withImagesBuilt(flow, { ...given, builds }) : given
   // Builds can take minutes, so the cluster is read again afterwards.
-  if (builds.length > 0) prepared = await prepareDeploy(flow, await withImagesBuilt(flow, { ...given, builds }), { prune, build })
+  let prepared = built === given ? first : await prepareDeploy(flow, built, o)
   refuseChangedStack(prepared, ifVersion)
-  flow.throwIfOver()
-  await reserveData(flow, prepared.stack.services)
-  const record = new DeployRecord(flow, prepared.stack)
+  let release: OpenRelease | undefined
+  for (let attempt = 1; release === undefined; attempt++) {
+    flow.throwIfOver()
+    await reserveData(flow, prepared.stack.services)
+    try {
+      release = await beginRelease(flow, prepared, target)
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') || attempt === beginAttemptsMax) throw error
+      // What was confirmed, and the choice of a rollback's target, hold only for the state that was read.
+      const expected = confirm === undefined && target === undefined ? ifVersion : versionOf(prepared)
+      prepared = await prepareDeploy(flow, built, o)
+      refuseChangedStack(prepared, expected)
+    }
+  }
+  const record = new DeployRecord(flow, prepared.stack, release, target?.number)
   try {
     await carryOut(flow, prepared, record, { wait })
   } catch (error) {
+    await release.fail(error)
     flow.emit({ type: 'failed', error, result: record.result() })
     throw error
   }
   return record.result()
+}
+
+/** A rollback to an earlier release is recorded even if nothing differs, so that the history says which release runs. */
+async function beginRelease(flow: Workflow, prepared: PreparedDeploy, target: RollbackTarget | undefined): Promise<OpenRelease> {
+  if (!diffOf(prepared).hasChanges && target?.isNewest !== false) return new OpenRelease(flow)
+  const { stack, since } = prepared
+  const scaled = target?.scaled ?? stack.services.filter(({ mode }) => mode?.replicas !== undefined).map(({ name }) => name)
+  return await OpenRelease.begin(flow, { stack: stack.name, since, scaled, ...(target && { rollbackTo: target.number }) })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service of the stack was written since the plan was made */
@@ -86,9 +134,11 @@ async function carryOut(
     await noteUnreachableNames(flow, record.outcomes.services).catch(() => undefined)
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
   }
+  await record.release.finish(record.result().converged)
   const { services } = record.outcomes
   for (const kind of kinds)
-    for (const name of await removeOutdated(flow, kind, prepared[`${kind}s`], services)) record.add(kind, 'remove', name)
+    for (const name of await removeOutdated(flow, kind, prepared.stack.name, prepared[`${kind}s`], services))
+      record.add(kind, 'remove', name)
   for (const service of services) record.addresses.set(service.name, await addressesOf(flow, service))
 }
 
@@ -100,6 +150,7 @@ async function writeDefinitions(flow: Workflow, prepared: PreparedDeploy, record
   }
   for (const kind of kinds) {
     for (const payload of prepared[`${kind}s`].create) {
+      await record.release.claim()
       await cluster[`${kind}s`].create(payload, flow.call)
       record.add(kind, 'create', payload.name)
     }

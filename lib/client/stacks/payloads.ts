@@ -7,6 +7,7 @@ import type { Stack, StackConfig } from '../../compose/loaded-stack.js'
 import type { Secret } from '../../contract/payloads.js'
 import type { Service } from '../../contract/service-state.js'
 import type { PayloadKind } from '../../model/payload.js'
+import { withoutHistory } from '../releases.js'
 import type { Workflow } from '../workflow.js'
 
 type Stored = Pick<Secret, 'id' | 'name' | 'labels'>
@@ -54,10 +55,11 @@ export async function planPayloads(
   return { create, relabel, names, outdated }
 }
 
-/** Removes the outdated generations that no kept version of these services needs, and returns their names. */
+/** Removes the outdated generations that no kept version of these services and no kept release needs, and returns their names. */
 export async function removeOutdated(
   flow: Workflow,
   kind: PayloadKind,
+  stack: string,
   { outdated }: PayloadPlan,
   services: readonly Service[],
 ): Promise<readonly string[]> {
@@ -71,6 +73,8 @@ export async function removeOutdated(
     const versions = rollout === undefined ? [] : await cluster.services.versions(id, flow.call)
     for (const name of versions.flatMap((version) => version[`${kind}s`])) needed.add(name)
   }
+  const history = await cluster.releases.history(stack, flow.call).catch(withoutHistory)
+  for (const name of history?.items.flatMap((release) => release[`${kind}s`]) ?? []) needed.add(name)
   const removed: string[] = []
   for (const { id, name } of outdated.filter((each) => !needed.has(each.name))) {
     try {

@@ -1,15 +1,21 @@
 /** `stacks.plan`: what a deploy would do. Changes nothing. */
 import { createHash } from 'node:crypto'
-import type { PlanOptions, StackChange, StackDiff, StackEvent, StackPlan, StackSource } from '../../contract/stacks.js'
+import type { Stack } from '../../compose/loaded-stack.js'
+import type { StackChange } from '../../contract/releases.js'
+import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../contract/stacks.js'
 import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
-import { type PreparedDeploy, prepareDeploy } from './prepare.js'
+import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
 import { loadSource } from './source.js'
 
 export async function planStack(world: WorkflowWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
   const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['prune', 'build'])
   const { prune = false, build = true } = o ?? {}
   refuseNonFlags(flow.name, { prune, build })
-  const prepared = await prepareDeploy(flow, await loadSource(flow, source), { prune, build })
+  return await planLoaded(flow, await loadSource(flow, source), { prune, build })
+}
+
+export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions): Promise<StackPlan> {
+  const prepared = await prepareDeploy(flow, given, o)
   const { stack, services } = prepared
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
   // An image that has yet to be built cannot be pinned, so its service cannot be rehearsed.
@@ -38,7 +44,7 @@ export function diffOf(prepared: PreparedDeploy): StackDiff {
   return { stack: name, version, hasChanges, create, update, unchanged, remove, builds, definitions, notHonoured, warnings }
 }
 
-/** A stack has no record, so its version is a digest of the versions of its services. */
+/** Services also change between releases, so the version of a stack is a digest of the versions of its services. */
 export function versionOf({ services: { update, unchanged, remove } }: PreparedDeploy): number {
   const versions = [...update.map(({ current }) => current), ...unchanged, ...remove].map(({ id, version }) => `${id} ${version}`)
   return createHash('sha256').update(versions.sort().join()).digest().readUInt32BE()

@@ -26,15 +26,18 @@ export interface PreparedDeploy {
   readonly networks: Stack['networks']
   readonly secrets: PayloadPlan
   readonly configs: PayloadPlan
+  /** The version of the store at which the services were read. */
+  readonly since: number
+}
+
+export interface PrepareOptions {
+  readonly prune: boolean
+  readonly build: boolean
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION */
-export async function prepareDeploy(
-  flow: Workflow,
-  given: Stack,
-  { prune, build }: { readonly prune: boolean; readonly build: boolean },
-): Promise<PreparedDeploy> {
-  const { items: current, stale } = await flow.cluster.services.list({}, flow.call)
+export async function prepareDeploy(flow: Workflow, given: Stack, { prune, build }: PrepareOptions): Promise<PreparedDeploy> {
+  const { items: current, stale, version: since } = await flow.cluster.services.list({}, flow.call)
   if (stale) flow.note('stale', 'this manager has no quorum')
   const secrets = await planPayloads(flow, 'secret', given, current)
   const configs = await planPayloads(flow, 'config', given, current)
@@ -56,7 +59,7 @@ export async function prepareDeploy(
   refuseImpossible(services)
   refuseLostRoutes(stack.notHonoured, services)
   if (namespace !== undefined) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
-  return { stack, services, networks, secrets, configs }
+  return { stack, services, networks, secrets, configs, since }
 }
 
 function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {

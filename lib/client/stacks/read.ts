@@ -1,4 +1,4 @@
-/** `stacks.list` and `stacks.get`. A stack has no record: it is whatever carries its label. */
+/** `stacks.list` and `stacks.get`. A stack is whatever carries its label. */
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Call } from '../../contract/call.js'
 import { headOf, invalidOption, withoutRequestId } from '../../contract/call-options.js'

@@ -1,9 +1,11 @@
 /** `stacks.remove`, and the removal of services in the order of their dependencies. */
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import type { StackChange } from '../../contract/releases.js'
 import type { Service } from '../../contract/service-state.js'
-import type { RemovedStack, RemoveStackOptions, StackChange, StackEvent } from '../../contract/stacks.js'
+import type { RemovedStack, RemoveStackOptions, StackDetails, StackEvent } from '../../contract/stacks.js'
 import type { GoalOutcome } from '../../contract/waiting.js'
 import { resolveDependency } from '../../model/order.js'
+import { withoutHistory } from '../releases.js'
 import { reachAll } from '../waiting/goals.js'
 import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
 import { getStack } from './read.js'
@@ -18,8 +20,10 @@ export async function removeStacks(
   refuseNonFlags(flow.name, { wait })
   const { cluster } = flow
   // Look up all stacks before removing any, so that a typo removes nothing.
-  const stacks = await Promise.all([...new Set([named].flat())].map((name) => getStack(cluster, name, flow.call)))
+  const stacks = await Promise.all([...new Set([named].flat())].map((name) => remainsOf(flow, name)))
   flow.throwIfOver()
+  // The history goes first. That stops a deploy that is still at work, and frees the images together with the services.
+  for (const { name } of stacks) await cluster.releases.forget(name, flow.call).catch(withoutHistory)
   const done: Record<StackChange['kind'], string[]> = { service: [], secret: [], config: [], network: [] }
   const record = (kind: StackChange['kind'], name: string): void => {
     done[kind].push(name)
@@ -51,6 +55,20 @@ export async function removeStacks(
     }
   }
   return { removed: done.service, secretsRemoved: done.secret, configsRemoved: done.config, networksRemoved: done.network, ended }
+}
+
+/** A stack whose objects were removed one by one still has its history. */
+async function remainsOf(
+  { cluster, call }: Workflow,
+  name: string,
+): Promise<Pick<StackDetails, 'name' | 'services' | 'secrets' | 'configs' | 'networks'>> {
+  try {
+    return await getStack(cluster, name, call)
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    await cluster.releases.history(name, call).catch(() => Promise.reject(error))
+    return { name, services: [], secrets: [], configs: [], networks: [] }
+  }
 }
 
 /**

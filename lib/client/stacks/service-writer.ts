@@ -59,7 +59,7 @@ export class ServiceWriter {
     // A service that others depend on must be written before them.
     const late = waits ? givers.filter(({ name }) => !this.#isDependency(name)) : []
     const blockers = remove.filter((service) => this.#isInTheWay(service))
-    const { ended } = this.#record
+    const { ended, release } = this.#record
     try {
       await this.#record.writing(async () => {
         await this.#stopExcluded()
@@ -69,6 +69,7 @@ export class ServiceWriter {
         for (const { name } of unchanged) this.#outcomes.add(this.#current.get(name) as Service)
         this.#record.unchanged.push(...unchanged.map(({ name }) => name))
       })
+      if (waits) await release.rest(remove.length + late.length > 0 ? 'partial' : 'written')
       if (waits) await this.#outcomes.wait((service) => goalBeside([...remove, ...late], service))
       refuseUntriedSuccessor(this.#outcomes.services, remove)
     } catch (error) {
@@ -87,6 +88,7 @@ export class ServiceWriter {
           [],
         )
       })
+      await release.rest(remove.length > blockers.length ? 'partial' : 'written')
       await this.#outcomes.wait()
       if (wait) ended.push(...(await waitUntilEnded(this.#flow, blockers)))
     }
@@ -156,6 +158,7 @@ export class ServiceWriter {
   }
 
   async #put(spec: ServiceSpec, takeFrom?: readonly string[]): Promise<Service> {
+    await this.#record.release.claim()
     const { services } = this.#flow.cluster
     const [current, { call }] = [this.#current.get(spec.name), this.#flow]
     const written = await (current
@@ -167,6 +170,7 @@ export class ServiceWriter {
 
   async #remove(services: readonly Service[], o: { readonly wait: boolean }): Promise<readonly GoalOutcome[]> {
     const left = services.filter(({ name }) => this.#current.has(name))
+    if (left.length > 0) await this.#record.release.claim()
     return await removeInOrder(this.#flow, left, o, (name) => this.#record.add('service', 'remove', name))
   }
 

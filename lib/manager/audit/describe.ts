@@ -20,6 +20,7 @@ const details = {
   availability: 'availability',
   action: 'action',
   to: 'to',
+  'rollback to': 'rollbackTo',
   node: 'node',
   force: 'force',
   image: 'spec.task.image',

@@ -20,6 +20,7 @@ import { namespaceHandlers } from './namespaces.js'
 import { networkHandlers } from './networks.js'
 import { nodeHandlers } from './nodes.js'
 import { payloadHandlers } from './payloads.js'
+import { releaseHandlers } from './releases.js'
 import { rolloutHandlers } from './rollouts.js'
 import { routeHandlers } from './routes.js'
 import { serviceHandlers } from './services.js'
@@ -65,6 +66,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...eventHandlers(view),
     ...leaseHandlers(world, { submit }),
     ...rolloutHandlers(world, { submit, once }),
+    ...releaseHandlers(world, { submit, once }),
     ...taskHandlers(view, world),
     ...payloadHandlers({
       open: (secret) => world.openSecret(secret),

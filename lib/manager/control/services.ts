@@ -25,6 +25,7 @@ import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { presentService } from './present.js'
+import { restorationOps } from './releases.js'
 import { submissionOf, type Writer } from './writer.js'
 
 export interface ServiceHandlersWorld extends Writer {
@@ -47,7 +48,14 @@ export function serviceHandlers({ store, prepare, submit, once, endpoints }: Ser
       await pauseIfLarge(given)
       const { spec, adopted } = await prepare(id, newServiceSpec(given), context)
       await pauseIfLarge(spec)
-      await submit([{ op: 'service.create', id, spec, ...inNamespace(context.namespace) }, ...adopted], context)
+      await submit(
+        [
+          { op: 'service.create', id, spec, ...inNamespace(context.namespace) },
+          ...restorationOps(view(), context.namespace, id, spec),
+          ...adopted,
+        ],
+        context,
+      )
       return shown(id, context)
     },
     'services.get': async ({ ref }, context) => shown(ref, context),
@@ -64,7 +72,13 @@ export function serviceHandlers({ store, prepare, submit, once, endpoints }: Ser
       refuseUpdateOverBudget(view(), record, spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
       await submit(
-        [...releases(view(), takeFrom, record, spec), update, ...newDeploy(view(), record.id, spec), ...adopted],
+        [
+          ...releases(view(), takeFrom, record, spec),
+          update,
+          ...newDeploy(view(), record.id, spec),
+          ...restorationOps(view(), context.namespace, record.id, spec),
+          ...adopted,
+        ],
         context,
       )
       return shown(record.id, context)

@@ -11,6 +11,7 @@ import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { revokeKey } from '../access-key/ops.js'
 import { forgetBlobsIn } from '../blob/ops.js'
+import { forgetReleasesIn } from '../release/ops.js'
 import { changeSettings } from './change.js'
 import { contentsOf, findNamespace } from './queries.js'
 
@@ -64,6 +65,7 @@ export const namespaceOps = {
     for (const lease of leases.ofTenant(name)) draft.write({ kind: 'lease', key: lease.id, record: undefined })
     for (const duty of leases.dutiesIn(name)) draft.write({ kind: 'duty', key: nameKey(duty), record: undefined })
     for (const key of [...draft.tables.accessKeysIn(name)]) revokeKey(draft, key)
+    forgetReleasesIn(draft, name)
     draft.write({ kind: 'network', key: id, record: undefined })
     draft.write({ kind: 'namespace', key: name, record: undefined })
   }),

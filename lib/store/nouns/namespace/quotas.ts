@@ -4,6 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { memory } from '../../../base/size-text.js'
 import type { Quota, QuotaName, QuotaUse } from '../../../model/quota.js'
 import type { View } from '../../view.js'
+import { releaseBytesIn } from '../release/size.js'
 import { type Demand, demandIn, labelBytes } from './demand.js'
 
 interface QuotaRow {
@@ -61,6 +62,7 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
   machines: { unit: 'count', default: 4, used: (view, name) => view.machines.counts.of(name) },
   machineBytes: { unit: 'bytes', default: 64 * mebibyte, used: (view, name) => view.machines.sizes.of(name) },
   topicBytes: { unit: 'bytes', default: 4 * mebibyte },
+  releaseBytes: { unit: 'bytes', default: 16 * mebibyte, used: releaseBytesIn },
 }
 
 export const quotaNames = Object.keys(quotas) as readonly QuotaName[]

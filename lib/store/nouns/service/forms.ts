@@ -7,7 +7,7 @@ import { badMessage, number, oneOf } from '../../../wire/decode.js'
 import { count, fields, free, labels, listOr, maybe, openFields, plain, text, texts } from '../../forms.js'
 
 // The spec was validated before it was stored. It keeps the user's keys in the user's order.
-const userSpec = plain<ServiceSpec>((value, path) => {
+export const userSpec = plain<ServiceSpec>((value, path) => {
   if (typeof value === 'object' && value !== null && 'name' in value && 'task' in value) return value as ServiceSpec
   throw badMessage(path, 'a service spec', value)
 })

@@ -1,0 +1,128 @@
+/** The releases of stacks. See docs/guides/stack-releases.md. */
+
+import * as v from 'valibot'
+import { type DefinitionKind, type ReleaseOutcome, releaseStages } from '../model/release.js'
+import type { ServiceSpec } from '../model/service.js'
+import { returns, verb } from './define.js'
+import type { List } from './objects.js'
+import { count, shortText } from './schemas.js'
+
+/** One change of one object, by its name in the cluster. */
+export interface StackChange {
+  /** The sort of object that changes. */
+  readonly kind: 'service' | 'network' | 'secret' | 'config'
+  /** What happens to the object. */
+  readonly action: 'create' | 'update' | 'remove'
+  /** The object's name in the cluster. */
+  readonly name: string
+}
+
+/** A whole stack as one deploy or rollback left it. It shows no values of variables. */
+export interface StackRelease {
+  /** The stack's name. */
+  readonly stack: string
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** Counts the stack's releases from 1. Pass it to `stacks.rollback` as `to`. */
+  readonly number: number
+  /** When the deploy began to write. */
+  readonly at: Date
+  /** Who deployed, as in events. */
+  readonly by?: string
+  /**
+   * `interrupted`: the deploy ended before it had written everything. `superseded`: another change came before the outcome was
+   * known. The newest release of a deploy that did not wait is judged by its services.
+   */
+  readonly outcome: ReleaseOutcome
+  /** Why the release did not succeed. */
+  readonly reason?: string
+  /** For a rollback, the release that it restores. */
+  readonly rollbackTo?: number
+  /** The stack ran before it had a history. This release is what the first recorded deploy found, and has that deploy's time. */
+  readonly isFound?: boolean
+  /** The services that changed, and the networks, secrets and configs that were created for them. */
+  readonly changes: readonly StackChange[]
+  /** All services of the stack, each with its pinned image if it runs containers. */
+  readonly services: readonly { readonly name: string; readonly image?: string }[]
+  /** The names of the secrets that the services use. */
+  readonly secrets: readonly string[]
+  /** The names of the configs that the services use. */
+  readonly configs: readonly string[]
+  /** The names of the networks that the services are on. */
+  readonly networks: readonly string[]
+}
+
+/** @internal What a rollback restores. */
+export interface RollbackTarget {
+  readonly number: number
+  readonly isNewest: boolean
+  readonly specs: readonly ServiceSpec[]
+  /** The services whose scale this or a later release has stated. */
+  readonly scaled: readonly string[]
+  /** What was removed since, and created again under its name. */
+  readonly namesakes: readonly { readonly kind: DefinitionKind; readonly name: string }[]
+}
+
+const stack = shortText
+/** No deploy comes near this. It bounds what a caller can store with a release. */
+const scaledMax = 10_000
+
+/** @internal */
+export const releaseVerbs = {
+  'stacks.history': verb({
+    params: v.strictObject({ stack }),
+    result: returns<List<StackRelease>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 5,
+    isList: true,
+  }),
+  'releases.target': verb({
+    params: v.strictObject({ stack, to: v.optional(count) }),
+    result: returns<RollbackTarget>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  /** Waits while another deploy of the stack writes. Refused if one has written after `since`. Null below level 5. */
+  'releases.begin': verb({
+    params: v.strictObject({
+      stack,
+      since: count,
+      scaled: v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax)),
+      rollbackTo: v.optional(count),
+    }),
+    result: returns<{ readonly id: string; readonly number: number } | null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  'releases.report': verb({
+    params: v.strictObject({
+      stack,
+      id: shortText,
+      stage: v.picklist(releaseStages),
+      outcome: v.optional(v.picklist(['succeeded', 'failed', 'interrupted', 'superseded'])),
+      reason: v.optional(v.pipe(v.string(), v.maxLength(512))),
+    }),
+    audit: 'refusals',
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  'releases.forget': verb({
+    params: v.strictObject({ stack }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+}

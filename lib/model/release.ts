@@ -1,0 +1,81 @@
+/** The replicated record of one deploy of a stack. It needs level 5 and holds no `undefined`. */
+import type { InNamespace } from './namespace.js'
+
+export const releasesLevel = 5
+/** The number of releases that a stack keeps. Its last successful release stays in any case. */
+export const releasesKept = 10
+/**
+ * A deploy that writes keeps other deploys of its stack waiting, until it has been silent for this long. A longer time delays the
+ * deploy after a crash; a shorter time lets a slow write be overtaken.
+ */
+export const claimMs = 10_000
+
+/**
+ * - `writing`: the deploy writes, and others wait.
+ * - `partial`: the deploy has stopped writing, and more is to be written. It waits for its services, or has ended.
+ * - `written`: everything is written.
+ */
+export const releaseStages = ['writing', 'partial', 'written'] as const
+export type ReleaseStage = (typeof releaseStages)[number]
+
+export const releaseOutcomes = ['under-way', 'succeeded', 'failed', 'interrupted', 'superseded'] as const
+export type ReleaseOutcome = (typeof releaseOutcomes)[number]
+
+export type DefinitionKind = 'network' | 'secret' | 'config'
+
+export interface ReleaseChange {
+  readonly kind: 'service' | DefinitionKind
+  readonly action: 'create' | 'update' | 'remove'
+  readonly name: string
+}
+
+export interface ReleasedService {
+  readonly name: string
+  readonly id: string
+  readonly specVersion: number
+  /** Names the row of its spec. Releases of a stack share the rows of equal specs. */
+  readonly digest: string
+  /** The size of the encoded spec. */
+  readonly sizeBytes: number
+}
+
+/** A network, secret or config that the services of a release use. */
+export interface UsedDefinition {
+  readonly kind: DefinitionKind
+  readonly name: string
+  readonly id: string
+}
+
+export interface Release extends InNamespace {
+  /** Tells a release from that of a removed stack with the same name and number. */
+  readonly id: string
+  readonly stack: string
+  readonly number: number
+  /** Empty for a stack that was found without a history. */
+  readonly by: string
+  readonly startedAtMs: number
+  readonly stage: ReleaseStage
+  /** The time and the version of the last report of a stage. */
+  readonly stageAtMs: number
+  readonly version: number
+  /** As last recorded. The newest release is judged anew at each reading, unless it has succeeded. */
+  readonly outcome: ReleaseOutcome
+  readonly reason: string
+  /** All services of the stack when the deploy last stopped writing. */
+  readonly services: readonly ReleasedService[]
+  readonly uses: readonly UsedDefinition[]
+  readonly changes: readonly ReleaseChange[]
+  /** The services whose scale the stack's files state. */
+  readonly scaled: readonly string[]
+  /** The release that this one restores. */
+  readonly rollbackTo?: number
+}
+
+/** @param releases Oldest first. */
+export function lastSuccess(releases: readonly Release[]): Release | undefined {
+  return releases.findLast(({ outcome }) => outcome === 'succeeded')
+}
+
+export function isClaimed({ stage, stageAtMs }: Release, nowMs: number): boolean {
+  return stage === 'writing' && nowMs < stageAtMs + claimMs
+}

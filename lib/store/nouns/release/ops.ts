@@ -1,0 +1,132 @@
+/** The operations on the releases of stacks. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { defaultNamespace, inNamespace } from '../../../model/namespace.js'
+import { lastSuccess, type Release, releaseOutcomes, releaseStages, releasesKept } from '../../../model/release.js'
+import { array, natural, object, oneOf, optional, string } from '../../../wire/decode.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { checkNamespace } from '../namespace/queries.js'
+import { quotaOf, refuseOverQuota } from '../namespace/quotas.js'
+import { captured, writeReleases } from './capture.js'
+import { releaseBytesIn } from './size.js'
+
+const ofStack = { stack: string, namespace: optional(string) }
+const verdict = object({ outcome: oneOf(...releaseOutcomes), reason: string })
+
+export const releaseOps = {
+  /** Closes the stack's newest release, and opens the next. Services without a history become release 1 first. */
+  'release.begin': operation(
+    {
+      level: 5,
+      fields: {
+        ...ofStack,
+        id: string,
+        by: string,
+        /** The version of the store from which the deploy was worked out. */
+        since: natural,
+        scaled: array(string),
+        rollbackTo: optional(natural),
+        /** The leader's verdict on what the new release replaces. */
+        replaced: verdict,
+      },
+    },
+    (draft, { since, replaced, rollbackTo, namespace, ...given }) => {
+      const { tables, atMs, version } = draft
+      checkNamespace(tables, namespace)
+      const head = { ...given, ...inNamespace(namespace), startedAtMs: atMs, stageAtMs: atMs, version }
+      const blank = { ...head, number: 1, reason: '', services: [], uses: [], changes: [] }
+      const was = tables.releasesOf(head)
+      const newest = was.at(-1)
+      if (newest !== undefined && newest.version > since) throw changedMeanwhile(newest, since)
+      const found: Release = { ...captured(draft, { ...blank, stage: 'writing', outcome: 'under-way' }), changes: [] }
+      const closed: readonly Release[] = newest
+        ? [...was.slice(0, -1), { ...stoppedWriting(draft, newest), ...replaced }]
+        : found.services.length > 0
+          ? [{ ...found, id: '', by: '', stage: 'written', ...replaced }]
+          : []
+      const next = { ...found, number: (closed.at(-1)?.number ?? 0) + 1, ...(rollbackTo !== undefined && { rollbackTo }) }
+      const all = [...closed, next]
+      const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
+      writeWithinQuota(draft, head, was, all.filter(isKept))
+    },
+  ),
+  /** The deploy's own report. An overtaken deploy may still say how it ended, but may not write again. */
+  'release.report': operation(
+    { level: 5, fields: { ...ofStack, id: string, stage: oneOf(...releaseStages), verdict: optional(verdict) } },
+    (draft, { id, stage, verdict, ...of }) => {
+      const was = draft.tables.releasesOf(of)
+      const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
+      if (stage === 'writing' && (own === undefined || own !== newest)) throw overtaken(of.stack, newest)
+      if (own === undefined) return
+      const isMoved = own === newest && (stage === 'writing' || own.stage === 'writing')
+      const moved = isMoved && { stage, stageAtMs: draft.atMs, version: draft.version }
+      const now = { ...(stage === 'writing' ? own : stoppedWriting(draft, own)), ...moved, ...verdict }
+      writeWithinQuota(draft, of, was, was.with(was.indexOf(own), now))
+    },
+  ),
+  'release.forget': operation({ level: 5, fields: ofStack }, (draft, of) => {
+    writeReleases(draft, draft.tables.releasesOf(of), [])
+  }),
+  /** Follows the write of a service that a rollback restores: its pre-deploy command has run for that spec before. */
+  'release.restored': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+    const was = draft.tables.service(id)
+    if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, preDeployedVersion: was.specVersion } })
+  }),
+}
+
+/** Histories do not keep a namespace from being removed. They go with it. */
+export function forgetReleasesIn(draft: Draft, namespace: string): void {
+  writeReleases(draft, [...draft.tables.releasesIn(namespace)], [])
+}
+
+/** The newest release, what it restores, and what a rollback would restore. */
+function isIndispensable(release: Release, all: readonly Release[]): boolean {
+  const newest = all.at(-1)
+  return release === newest || release.number === newest?.rollbackTo || release === lastSuccess(all.slice(0, -1))
+}
+
+/** At its quota a namespace loses its oldest releases. A deploy is refused only if none can be spared. */
+function writeWithinQuota(
+  draft: Draft,
+  of: Pick<Release, 'namespace' | 'stack'>,
+  was: readonly Release[],
+  now: readonly Release[],
+): void {
+  const { tables } = draft
+  const { namespace = defaultNamespace } = of
+  const limit = quotaOf(tables, namespace, 'releaseBytes')
+  const used = limit === undefined ? 0 : releaseBytesIn(tables, namespace)
+  writeReleases(draft, was, now)
+  if (limit === undefined) return
+  for (const oldest of [...tables.releasesIn(namespace)].sort((a, b) => a.version - b.version)) {
+    const all = tables.releasesOf(oldest)
+    if (isIndispensable(oldest, all)) continue
+    if (releaseBytesIn(tables, namespace) <= limit) return
+    writeReleases(
+      draft,
+      all,
+      all.filter((each) => each !== oldest),
+    )
+  }
+  const more = releaseBytesIn(tables, namespace) - used
+  refuseOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${of.stack}`, used, more })
+}
+
+function stoppedWriting(draft: Draft, release: Release): Release {
+  return release.stage === 'writing' ? { ...captured(draft, release), stage: 'partial' } : release
+}
+
+export function changedMeanwhile({ stack, number, by, version }: Release, expected: number): SkeinError {
+  const words = `stack ${stack} is being changed by ${by || 'another deploy'} (release ${number}); try again; nothing was changed`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id: stack, version } })
+}
+
+function overtaken(stack: string, newest: Release | undefined): SkeinError {
+  const what = newest === undefined ? 'was removed' : `was deployed again, as release ${newest.number}`
+  const words = `stack ${stack} ${what} meanwhile, so this deploy writes no more; see skein stack history ${stack}`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
+    expected: 0,
+    current: { id: stack, version: newest?.version ?? 0 },
+  })
+}

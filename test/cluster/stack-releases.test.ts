@@ -1,0 +1,161 @@
+import '../support/short-watch.js'
+import { once } from 'node:events'
+import t from 'tap'
+import { type Cluster, inlineDriver, type StackRelease } from '../../lib/index.js'
+import { releasesKept } from '../../lib/model/release.js'
+import { eventually, startPeer } from './support.js'
+
+t.jobs = 4
+
+function driversCounting(runs: string[] = []) {
+  const functions = {
+    async serve({ signal }: { readonly signal: AbortSignal }) {
+      if (!signal.aborted) await once(signal, 'abort')
+    },
+    crash: () => Promise.reject(new Error('no database')),
+    migrate: async () => void runs.push('migrate'),
+  }
+  return [inlineDriver({ functions })]
+}
+
+const service = (more = '', command = 'serve', deploy = ''): string =>
+  `{x-skein-driver: inline, command: ${command}, deploy: {update_config: {monitor: 100ms, failure_action: rollback}, ${deploy}}, ${more}}`
+const stackOf = (services: Readonly<Record<string, string>>, key?: string) => ({
+  name: 'shop',
+  text: `services: {${Object.entries(services).map(([name, text]) => `${name}: ${text}`)}}\n${key ? 'secrets: {key: {file: key}}' : ''}`,
+  files: { key: key ?? '' },
+})
+const web = (tag: number | string, more = ''): string => service(`environment: {TAG: v${tag}}, ${more}`)
+const outline = async ({ stacks }: Cluster): Promise<readonly string[]> =>
+  (await stacks.history('shop')).items.map(
+    ({ number, outcome, changes }: StackRelease) =>
+      `${number} ${outcome}: ${changes.map((each) => `${each.action} ${each.name}`).join(', ')}`,
+  )
+const tagOf = async ({ services }: Cluster): Promise<string | undefined> => (await services.get('shop_web')).spec.task.env?.TAG
+
+t.test('a rollback brings back a whole release, and passes over one that failed', async (t) => {
+  const runs: string[] = []
+  const peer = await startPeer(t, { drivers: driversCounting(runs) })
+  await peer.namespaces.create({ name: 'team' })
+  const cluster = peer.namespace('team')
+  const { stacks, services, secrets } = cluster
+  const more = 'secrets: [key], x-skein-pre-deploy: {command: migrate}'
+  const first = stackOf({ web: web(1, more), old: service() }, 'one')
+  t.match(await stacks.deploy(first), { release: 1 })
+  t.notOk('release' in (await stacks.deploy(first)), 'no change, no release')
+  await t.rejects(stacks.rollback('shop'), { code: 'ERR_SKEIN_PRECONDITION', message: /no earlier release/ })
+  await services.scale('shop_web', 2)
+  await stacks.deploy(stackOf({ web: web(2, more), added: service('', 'serve', 'replicas: 0') }, 'two'), { prune: true })
+
+  const plan = await stacks.planRollback('shop')
+  t.match(plan, { rollbackTo: 1, create: [{ name: 'shop_old' }], remove: [{ name: 'shop_added' }] })
+  t.match(await stacks.rollback('shop', { ifVersion: plan.version }), { release: 3, rollbackTo: 1, converged: true })
+  const { spec } = await services.get('shop_web')
+  t.match(spec, { mode: { replicas: 2 }, task: { env: { TAG: 'v1' }, secrets: [{ secret: 'shop_key' }] } }, 'a scale by hand stays')
+  t.ok(await secrets.matches('shop_key', 'one'))
+  t.equal(runs.length, 2, 'the rollback ran no pre-deploy command')
+
+  await t.rejects(stacks.deploy(stackOf({ web: service('', 'crash') })), { code: 'ERR_SKEIN_ROLLED_BACK' })
+  await stacks.deploy(stackOf({ web: web(5) }))
+  t.match(await stacks.planRollback('shop'), { rollbackTo: 3 })
+  t.strictSame(await outline(cluster), [
+    '5 succeeded: update shop_web',
+    '4 failed: update shop_web',
+    '3 succeeded: remove shop_added, create shop_old, update shop_web',
+    '2 succeeded: create shop_key-2, create shop_added, remove shop_old, update shop_web',
+    '1 succeeded: create shop_key, create shop_old, create shop_web',
+  ])
+  const history = await stacks.history('shop')
+  t.match(history.items[0], { namespace: 'team', by: peer.name })
+  t.notMatch(JSON.stringify(history), /TAG/)
+  await t.rejects(peer.stacks.history('shop'), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await t.rejects(stacks.rollback('shop', { to: 9 }), { code: 'ERR_SKEIN_INVALID_OPTION', message: /\(1, 2, 3, 4, 5\), got 9/ })
+  await secrets.remove('shop_key-2')
+  await t.rejects(stacks.rollback('shop', { to: 2 }), { code: 'ERR_SKEIN_NOT_FOUND', message: /shop_key-2.*nothing was changed/ })
+  await stacks.remove('shop')
+  await t.rejects(stacks.history('shop'), { code: 'ERR_SKEIN_NOT_FOUND' })
+})
+
+t.test('the history is bounded, and keeps the last success with its secret', async (t) => {
+  const peer = await startPeer(t, { drivers: driversCounting() })
+  const { stacks } = peer
+  const idle = (tag: number) =>
+    stackOf({ web: service(`environment: {TAG: v${tag}}, secrets: [key]`, 'serve', 'replicas: 0') }, `key ${tag}`)
+  for (const tag of [1, 2]) await stacks.deploy(idle(tag))
+  for (let tag = 3; tag < releasesKept + 5; tag++) {
+    const stop = new AbortController()
+    const onProgress = ({ type }: { readonly type: string }): void => void (type === 'change' && stop.abort())
+    await t.rejects(stacks.deploy(idle(tag), { signal: stop.signal, onProgress }), { code: 'ERR_SKEIN_ABORTED' })
+  }
+  await stacks.deploy(idle(99))
+  const kept = await outline(peer)
+  t.match([kept.length, kept[1], kept.at(-1)], [releasesKept + 1, /interrupted/, /^2 succeeded/])
+  await stacks.rollback('shop')
+  t.equal(await tagOf(peer), 'v2')
+  t.ok(await peer.secrets.matches('shop_key-2', 'key 2'))
+
+  await peer.services.remove('shop_web')
+  for (const { id } of (await peer.secrets.list()).items) await peer.secrets.remove(id)
+  await stacks.remove('shop')
+  await t.rejects(stacks.history('shop'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'a history alone can be removed')
+})
+
+t.test('at its quota a namespace loses old releases, and is refused only when none can be spared', async (t) => {
+  const peer = await startPeer(t, { drivers: driversCounting() })
+  await peer.namespaces.create({ name: 'team', quota: { releaseBytes: 20_000 } })
+  const cluster = peer.namespace('team')
+  const padded = (tag: number) =>
+    stackOf({ web: service(`environment: {PAD: ${'x'.repeat(4_000)}${tag}}`, 'serve', 'replicas: 0') })
+  for (let tag = 1; tag <= 5; tag++) await cluster.stacks.deploy(padded(tag))
+  t.match(await outline(cluster), { length: 3, 0: /^5 succeeded/ })
+  await cluster.stacks.deploy({ ...padded(1), name: 'blog' })
+  await t.rejects(cluster.stacks.deploy({ ...padded(1), name: 'wiki' }), {
+    code: 'ERR_SKEIN_OVER_QUOTA',
+    message: /releaseBytes/,
+  })
+
+  for (const { id } of (await cluster.services.list()).items) await cluster.services.remove(id)
+  await peer.namespaces.remove('team')
+  await peer.namespaces.create({ name: 'team' })
+  await t.rejects(cluster.stacks.history('shop'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'a namesake inherits no history')
+})
+
+t.test('the cluster judges a deploy that does not wait, and adopts a stack without a history', async (t) => {
+  const peer = await startPeer(t, { drivers: driversCounting() })
+  const task = { driver: 'inline', command: ['serve'], env: { TAG: 'v0' } }
+  await peer.services.create({ name: 'shop_web', labels: { 'com.docker.stack.namespace': 'shop' }, task }, { wait: true })
+  t.strictSame(await outline(peer), [])
+  const judged = (outcome: string) => eventually(outcome, async () => (await outline(peer))[0]?.includes(outcome) === true)
+  await peer.stacks.deploy(stackOf({ web: web(1) }), { wait: false })
+  await judged('2 succeeded')
+  await peer.stacks.deploy(stackOf({ web: service('', 'crash') }), { wait: false })
+  await judged('3 failed')
+  t.match(await peer.stacks.rollback('shop'), { rollbackTo: 2, release: 4 })
+  t.match((await peer.stacks.history('shop')).items.at(-1), { number: 1, isFound: true, outcome: 'succeeded' })
+  await peer.stacks.rollback('shop', { to: 1 })
+  t.equal(await tagOf(peer), 'v0')
+})
+
+t.test('deploys of one stack write in turn, and an overtaken deploy prunes nothing', async (t) => {
+  const peer = await startPeer(t, { drivers: driversCounting() })
+  const { stacks } = peer
+  const idle = (tag: string): string => service(`environment: {TAG: ${tag}}`, 'serve', 'replicas: 0')
+  const results = await Promise.all(
+    ['a', 'b', 'c'].map((tag) => stacks.deploy(stackOf({ web: idle(tag), db: idle(tag) }), { wait: false })),
+  )
+  const numbers = results.map(({ release }) => release)
+  t.strictSame(numbers.toSorted(), [1, 2, 3])
+  const tags = (await stacks.get('shop')).services.map(({ spec }) => spec.task.env?.TAG)
+  t.strictSame(tags, Array(2).fill('abc'[numbers.indexOf(3)]))
+
+  let later: Promise<unknown> | undefined
+  const onProgress = ({ type }: { readonly type: string }): void => {
+    if (type === 'waiting') later ??= stacks.deploy(stackOf({ db: idle('wanted') }))
+  }
+  await t.rejects(stacks.deploy(stackOf({ fresh: service() }), { prune: true, onProgress }), {
+    code: 'ERR_SKEIN_VERSION_CONFLICT',
+    message: /deployed again, as release 5/,
+  })
+  await later
+  t.equal((await stacks.get('shop')).services.length, 3)
+})
