@@ -2,6 +2,7 @@
 import type { Node } from '../contract/nodes.js'
 import type { Task } from '../contract/tasks.js'
 import type { Change } from '../contract/watch.js'
+import { qualifiedName } from '../model/namespace.js'
 
 /** Returns undefined for a change that is not worth logging. */
 export function journalLine(change: Change): string | undefined {
@@ -24,7 +25,7 @@ function nodeLine(change: Extract<Change, { readonly type: 'set' | 'removed' }>)
 function taskLine(task: Task, was: Task | undefined): string | undefined {
   const hasFailed = task.observed === 'failed' || task.observed === 'rejected'
   if (!hasFailed || was?.observed === task.observed) return undefined
-  return `task ${task.name} ${task.observed === 'failed' ? 'failed' : 'was rejected'} on ${task.nodeName ?? 'no node'}: ${task.why}`
+  return `task ${qualifiedName(task, task.name)} ${task.observed === 'failed' ? 'failed' : 'was rejected'} on ${task.nodeName ?? 'no node'}: ${task.why}`
 }
 
 export function leaderLine(leader: string | undefined, term: number): string {

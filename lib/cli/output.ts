@@ -125,7 +125,7 @@ export class Output {
   }
 }
 
-const namespaceColumn: Column<unknown> = { head: 'NAMESPACE', text: (item) => namespaceOf(item as InNamespace) }
+export const namespaceColumn: Column<unknown> = { head: 'NAMESPACE', text: (item) => namespaceOf(item as InNamespace) }
 
 /** Keeps the order within each namespace. */
 function byNamespace<Item>(items: readonly Item[]): readonly Item[] {

@@ -25,7 +25,7 @@ export interface PeerHandle extends Pick<Cluster, 'invite' | 'doctor'> {
   /** Never rejects: undefined after stop(), the error if the peer failed by itself. */
   readonly ended: Promise<unknown>
   status(): Pick<Status, 'cluster'> & Partial<Pick<Status, 'leaderName'>>
-  readonly watch: Cluster['watch']
+  namespace(name: string): Pick<Cluster, 'watch'>
   on(event: 'leader', listener: (change: { readonly leader: string | undefined; readonly term: number }) => void): unknown
   stop(): Promise<void>
 }

@@ -6,6 +6,7 @@ import type { ControlCaller } from '../contract/control.js'
 import type { Coordination } from '../contract/leases.js'
 import { readParams } from '../contract/read-params.js'
 import type { WatchOptions } from '../contract/watch.js'
+import { allNamespaces } from '../model/namespace.js'
 import { OptionWarnings } from '../model/option-warnings.js'
 import { targetOf } from '../model/url-target.js'
 import { accessOver } from './access.js'
@@ -17,7 +18,7 @@ import { follow } from './follow/follow.js'
 import { imagesOver } from './images.js'
 import { jobsOver } from './jobs.js'
 import { kvOver, type ProcessLease } from './kv/kv.js'
-import { namespacesOver } from './namespaces.js'
+import { callerIn, namespacesOver } from './namespaces.js'
 import { networksOver } from './networks.js'
 import { nodesOver } from './nodes.js'
 import { payloadsOver } from './payloads.js'
@@ -40,7 +41,9 @@ export function clusterOver(
   const calls = callsOver(caller, clock, warnings)
   const { call } = calls
   const services = servicesOver(calls)
+  const ofAll = callsOver(callerIn(allNamespaces, caller), clock, warnings)
   const plain: PlainCalls = {
+    everywhere: { services: servicesOver(ofAll), tasks: tasksOver(ofAll) },
     services,
     jobs: jobsOver({ caller, clock, services }),
     tasks: tasksOver(calls),

@@ -17,6 +17,8 @@ export interface PlainCalls
   extends Omit<Cluster, keyof Coordination | 'services' | 'stacks' | 'waitFor' | 'doctor' | 'level' | 'namespace'> {
   readonly services: Omit<Services, 'wait' | 'run' | 'addresses'>
   readonly releases: ReleaseCalls
+  /** The same reads over every namespace that the caller reaches. */
+  readonly everywhere: Pick<PlainCalls, 'services' | 'tasks'>
 }
 
 export interface WorkflowWorld {

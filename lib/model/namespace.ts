@@ -35,6 +35,11 @@ export function namespaceOf({ namespace }: { readonly namespace?: string | undef
   return namespace ?? defaultNamespace
 }
 
+/** For views of the whole cluster, in which two namespaces may have the same name: `shop/web`, and `web` in `default`. */
+export function qualifiedName({ namespace }: InNamespace, name: string): string {
+  return namespace === undefined ? name : `${namespace}/${name}`
+}
+
 /** The field to spread into a record or an operation. */
 export function inNamespace(namespace: string | undefined): InNamespace | undefined {
   return namespace === undefined || namespace === defaultNamespace ? undefined : { namespace }

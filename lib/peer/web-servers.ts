@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { Ingress } from '../ingress/index.js'
 import type { Manager } from '../manager/index.js'
+import { allNamespaces } from '../model/namespace.js'
 import type { DashboardServer } from '../web/dashboard/server.js'
 import type { HttpServer } from '../web/http-server.js'
 import type { ResolvedPeerOptions } from './options.js'
@@ -64,7 +65,7 @@ export class WebServers {
     const { options, peer, clock } = this.#world
     if (options.dashboard === undefined) return
     const { serveDashboard } = await import('../web/dashboard/server.js')
-    this.#dashboard = await serveDashboard({ cluster: peer, clock, listen: options.dashboard.listen })
+    this.#dashboard = await serveDashboard({ cluster: peer.namespace(allNamespaces), clock, listen: options.dashboard.listen })
   }
 
   async #serveMonitoring(): Promise<void> {
@@ -97,7 +98,7 @@ export class WebServers {
   async #metrics(): Promise<Metrics> {
     const { peer, manager } = this.#world
     // A leader that loses its quorum must still report its own metrics.
-    const services = peer.leading ? await peer.services.list({}, { deadlineMs: 2_000 }).catch(() => undefined) : undefined
+    const services = peer.leading ? await peer.namespace(allNamespaces).services.list({}, { deadlineMs: 2_000 }).catch(() => undefined) : undefined
     const view = manager()?.store.view()
     return {
       ...peer.metrics(),

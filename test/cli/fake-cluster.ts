@@ -200,6 +200,9 @@ function plainCalls(state: FakeState): PlainCalls {
   return {
     blobs: { put: needsPeers, missing: needsPeers },
     why: needsPeers,
+    get everywhere() {
+      return this
+    },
     access: { create: needsPeers, list: needsPeers, revoke: needsPeers },
     audit: needsPeers,
     namespaces: {

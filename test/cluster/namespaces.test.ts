@@ -15,7 +15,7 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 
 t.test('two namespaces have objects of the same names, and neither finds those of the other', async (t) => {
-  const peer = await startPeer(t, { drivers: drivers() })
+  const peer = await startPeer(t, { drivers: drivers(), monitoring: { listen: '127.0.0.1:0' } })
   const client = await connect(await peer.invite('manager'))
   t.teardown(() => client.stop())
   const [shop, blog] = [client.namespace('shop'), peer.namespace('blog')]
@@ -36,6 +36,10 @@ t.test('two namespaces have objects of the same names, and neither finds those o
   t.match((await shop.tasks.list()).items, { length: 1, 0: { service: ours, namespace: 'shop' } })
   t.equal((await shop.tasks.list({ node: peer.id })).items.length, 1)
   t.equal((await client.namespace('*').services.list()).items.length, 2)
+  const metrics = await (await fetch(`http://${peer.monitoring?.address}/metrics`)).text()
+  for (const name of ['shop', 'blog']) t.match(metrics, `skein_service_running_tasks{namespace="${name}",service="web"} 1`)
+  await blog.services.create({ ...web, name: 'stuck', placement: { constraints: ['node.name == none'] } })
+  t.match(JSON.stringify(await client.doctor()), 'blog/stuck runs 0 of 1')
   await t.rejects(client.namespace('*').services.remove(theirs), { code: 'ERR_SKEIN_INVALID_OPTION' })
   for (const ref of [theirs, theirs.slice(0, 8)]) {
     await t.rejects(shop.services.get(ref), notFound)

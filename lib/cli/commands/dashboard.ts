@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { isSkeinError } from '../../base/errors.js'
 import type { Call } from '../../contract/call.js'
 import type { Cluster } from '../../contract/cluster.js'
+import { allNamespaces } from '../../model/namespace.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { hostPort } from '../flags.js'
@@ -26,7 +27,7 @@ async function serve(session: Session, flags: { readonly listen?: string; readon
     else world.stdout.write(`${JSON.stringify({ url, access })}\n`)
   }
   const server = await serveDashboard({
-    cluster,
+    cluster: cluster.namespace(session.namespace ?? allNamespaces),
     clock: world.clock,
     listen: flags.listen,
     onLinkSpent: () => printLink('next link'),

@@ -4,6 +4,9 @@ import { memory } from '../../base/size-text.js'
 import type { Node } from '../../contract/nodes.js'
 import { driverTroubles } from '../../model/driver-status.js'
 import { softwareOf } from '../../model/level.js'
+import { allNamespaces } from '../../model/namespace.js'
+import { namespaceColumn } from '../output.js'
+import { taskColumns } from './task.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration, gathered } from '../flags.js'
@@ -17,6 +20,7 @@ export function addNodeCommands(program: Command, act: Act): void {
   const node = program.command('node').description('machines of the cluster')
   const add = (usage: string, words: string): Command => addSharedOptions(node.command(usage).description(words))
   add('ls', 'list the nodes').action(act(list))
+  add('ps <node>', 'list its tasks, of every namespace unless one is named').action(act(ps))
   add('inspect <node>', 'everything about one node, as JSON').action(act(inspect))
   add('drain <node>', 'move its tasks elsewhere, give it no new ones, and wait until its processes have ended')
     .option('-d, --detach', 'do not wait')
@@ -66,6 +70,15 @@ async function list(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
+async function ps(session: Session, ref: string): Promise<ExitCode> {
+  const cluster = (await session.cluster()).namespace(session.namespace ?? allNamespaces)
+  const tasks = await cluster.tasks.list({ node: ref }, session.call)
+  const columns = taskColumns(session.world.clock.wallMs(), tasks.items)
+  const isMixed = session.namespace === undefined && tasks.items.some(({ namespace }) => namespace !== undefined)
+  session.output.list(tasks, isMixed ? [namespaceColumn, ...columns] : columns, ({ id }) => id)
+  return exitCodes.done
+}
+
 async function inspect(session: Session, ref: string): Promise<ExitCode> {
   session.output.whole(await (await session.cluster()).nodes.get(ref, session.call))
   return exitCodes.done
@@ -82,7 +95,7 @@ async function drain(
     await (await session.cluster()).waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }], shownCall(session))
     node = await nodes.get(node.id, session.call)
     for (const task of node.drain?.stopped ?? [])
-      session.output.say(`${task} was stopped without a replacement: see skein task why ${task}`)
+      session.output.say(`${task} was stopped without a replacement: see skein task why ${task.replace(/^(.+)\/(.+)$/, '$2 --namespace $1')}`)
   }
   return printAvailability(session, node)
 }

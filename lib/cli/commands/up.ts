@@ -10,6 +10,7 @@ import { addEngineFlags, type EngineFlags, engineOptions } from '../engine-flags
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { sayFailure } from '../failure.js'
 import { count, hostPort, listenAt, pair } from '../flags.js'
+import { allNamespaces } from '../../model/namespace.js'
 import { journalLine, leaderLine } from '../journal.js'
 import { deservesRestart, noRestartHelps } from '../restart.js'
 import { dataDir, passphraseIn } from '../session.js'
@@ -120,7 +121,7 @@ async function keepJournal(world: CliWorld, peer: PeerHandle, signal: AbortSigna
   }
   peer.on('leader', ({ leader, term }) => say(leaderLine(leader && (peer.status().leaderName ?? leader), term)))
   try {
-    for await (const change of peer.watch({ kinds: ['node', 'task'], signal })) say(journalLine(change))
+    for await (const change of peer.namespace(allNamespaces).watch({ kinds: ['node', 'task'], signal })) say(journalLine(change))
   } catch (error) {
     if (!signal.aborted) say(`the journal of this cluster ends: ${messageOf(error)}`)
   }

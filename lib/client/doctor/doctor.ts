@@ -28,7 +28,7 @@ async function findAll(flow: Workflow, ref: string | undefined): Promise<readonl
     ref === undefined ? undefined : cluster.nodes.get(ref, call),
     cluster.nodes.list(call),
     cluster.ca.show(call),
-    findServices(cluster, call),
+    findServices(cluster.everywhere, call),
   ])
   const hosts = findHosts(await hostReports(flow, next === undefined ? items : [next], stale, next?.id))
   // Ask for the status last. It never waits, and counts the managers that are reachable by now.

@@ -5,6 +5,7 @@ import type { Call } from '../../contract/call.js'
 import type { Finding } from '../../contract/doctor.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
+import { type InNamespace, qualifiedName } from '../../model/namespace.js'
 import type { PlainCalls } from '../workflow.js'
 import { listOf } from './safety.js'
 
@@ -17,10 +18,11 @@ export async function findServices(cluster: Pick<PlainCalls, 'services' | 'tasks
   const explained = short.slice(0, explainedMax).map(async (service) => {
     const { name, running, desired } = service
     const reason = service.why ?? (await explain(cluster, service, call))
-    return warning(`${name} runs ${running} of ${desired}`, reason ?? `see skein service ps ${name}`)
+    return warning(`${qualifiedName(service, name)} runs ${running} of ${desired}`, reason ?? `see skein service ps ${name}${flagOf(service)}`)
   })
-  const others = short.slice(explainedMax).map(({ name }) => name)
-  const rest = others.length === 0 ? [] : [warning(`${listOf(others)} also lack tasks`, 'see skein service ls')]
+  const others = short.slice(explainedMax).map((service) => qualifiedName(service, service.name))
+  const list = short.some(({ namespace }) => namespace !== undefined) ? 'skein service ls --all-namespaces' : 'skein service ls'
+  const rest = others.length === 0 ? [] : [warning(`${listOf(others)} also lack tasks`, `see ${list}`)]
   return [...(await Promise.all(explained)), ...rest]
 }
 
@@ -33,7 +35,7 @@ async function explain({ tasks }: Pick<PlainCalls, 'tasks'>, { id }: Service, ca
     // A task that waits for its restart says only that. The attempt before it has the cause.
     const failed = [task, ...history.slice(0, 1)].find(({ observed }) => observed === 'failed' || observed === 'rejected')
     if (failed === undefined) return text
-    return `${text}${failed === task ? '' : `; the last attempt: ${failed.why}`} (skein task logs ${failed.id})`
+    return `${text}${failed === task ? '' : `; the last attempt: ${failed.why}`} (skein task logs ${failed.id}${flagOf(failed)})`
   } catch (error) {
     // The task may be gone by now, or the quorum. The other findings still count.
     if (error instanceof SkeinError && error.code !== 'ERR_SKEIN_ABORTED') return undefined
@@ -47,6 +49,10 @@ function firstMissing(tasks: readonly Task[]): Task | undefined {
     tasks.filter((task) => task.observed === 'running' && task.desired === 'running' && !task.away).map(({ slot }) => slot),
   )
   return tasks.find(({ slot }) => !served.has(slot))
+}
+
+function flagOf({ namespace }: InNamespace): string {
+  return namespace === undefined ? '' : ` --namespace ${namespace}`
 }
 
 function warning(text: string, remedy: string): Finding {

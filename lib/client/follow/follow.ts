@@ -11,7 +11,7 @@ import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import type { Change, Followed, FollowOptions, Goal, Progress } from '../../contract/watch.js'
 import { pullingWords } from '../../model/image.js'
-import { allNamespaces } from '../../model/namespace.js'
+import { allNamespaces, qualifiedName } from '../../model/namespace.js'
 import { isUnderWay } from '../../model/rollout.js'
 import { waitsForData } from '../../model/volume.js'
 import { readTasks, readTasksOfRemoved, type TaskReading } from '../read-tasks.js'
@@ -283,7 +283,7 @@ class GoalTracker {
       namespace: allNamespaces,
     }))
     // Derive `away` from the node's state. Older releases do not set it on a drained node's tasks.
-    const tasks = node.state === 'down' ? items.map((task) => ({ ...task, away: true })) : items
+    const tasks = items.map((task) => ({ ...task, name: qualifiedName(task, task.name), away: task.away || node.state === 'down' }))
     const words = `node ${node.name} is ${node.availability}, no longer drained: its tasks stay`
     const failure = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not drained' })
     return { ...this.#ends(node.name, tasks, stale), failure: node.availability === 'drain' ? undefined : failure }

@@ -1,5 +1,8 @@
 import type { Clock } from '../../base/clock.js'
-import { scopedImage } from '../../model/scope.js'
+import { type Scoped, scopedImage } from '../../model/scope.js'
+import { scopedIn } from '../../store/nouns/namespace/queries.js'
+import { releasedSpecs } from '../../store/nouns/release/queries.js'
+import type { Pin } from '../engines/choose-pin.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import type { Engines } from '../engines/engines.js'
@@ -11,18 +14,20 @@ const firstPauseMs = 1_000
 const idleMs = 3_600_000
 const pruneWithinMs = 120_000
 
-/** The references and ids of the images of each service's present, previous and kept versions. Pure. */
+/** The references and ids of the images of each service's present, previous and kept versions, and of the stacks' releases. Pure. */
 function neededImages(view: View): readonly string[] {
   const needed = new Set<string>()
+  const keep = (owner: Scoped, spec: { readonly task: Pin } | undefined): void => {
+    const { image = '', localImage } = spec?.task ?? {}
+    for (const name of [image, ...Object.values(localImage?.ids ?? {})]) if (name !== '') needed.add(name)
+    if (image !== '') needed.add(scopedImage(owner, image))
+  }
   for (const service of view.services()) {
     const owner = view.spec(service.id, service.specVersion)?.task ?? {}
     const kept = (service.kept ?? []).map(({ specVersion }) => view.spec(service.id, specVersion))
-    for (const spec of [service.spec, service.previous, ...kept]) {
-      const { image = '', localImage } = spec?.task ?? {}
-      for (const name of [image, ...Object.values(localImage?.ids ?? {})]) if (name !== '') needed.add(name)
-      if (image !== '') needed.add(scopedImage(owner, image))
-    }
+    for (const spec of [service.spec, service.previous, ...kept]) keep(owner, spec)
   }
+  for (const { namespace, spec } of releasedSpecs(view)) keep(scopedIn(view, namespace), spec)
   return [...needed].sort()
 }
 

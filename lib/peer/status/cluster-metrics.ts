@@ -1,5 +1,6 @@
 import type { RouteCertificate } from '../../contract/routes.js'
 import type { Service } from '../../contract/service-state.js'
+import { qualifiedName } from '../../model/namespace.js'
 import { nodeStates } from '../../model/node.js'
 import { taskStates } from '../../model/task.js'
 import type { View } from '../../store/view.js'
@@ -10,8 +11,8 @@ export function clusterMetrics(view: View, services: readonly Service[], certifi
   return {
     skein_nodes: countBy(nodeStates, view.nodes(), ({ state }) => state),
     skein_tasks: countBy(taskStates, view.tasks(), ({ observed }) => observed),
-    skein_service_desired_tasks: Object.fromEntries(services.map(({ name, desired }) => [name, desired])),
-    skein_service_running_tasks: Object.fromEntries(services.map(({ name, running }) => [name, running])),
+    skein_service_desired_tasks: Object.fromEntries(services.map((each) => [qualifiedName(each, each.name), each.desired])),
+    skein_service_running_tasks: Object.fromEntries(services.map((each) => [qualifiedName(each, each.name), each.running])),
     // 0 while there is no certificate, so that one alert on the time left covers that case too.
     skein_route_certificate_end_seconds: byHost(certificates, ({ notAfter }) => (notAfter?.getTime() ?? 0) / 1_000),
     skein_route_certificate_ok: byHost(certificates, ({ problem }) => Number(problem === undefined)),

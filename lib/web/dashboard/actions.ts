@@ -4,6 +4,7 @@ import { json } from 'node:stream/consumers'
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
 import type { Cluster } from '../../contract/cluster.js'
+import { defaultNamespace, namespaceOf } from '../../model/namespace.js'
 import type { Action } from './protocol.js'
 
 const bodyBytesMax = 1_024
@@ -21,17 +22,11 @@ export async function readAction(request: IncomingMessage): Promise<Action> {
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'action' })
 }
 
-export function carryOut({ services, nodes }: Cluster, action: Action): Promise<unknown> {
-  switch (action.verb) {
-    case 'scale':
-      return services.scale(action.target, action.replicas)
-    case 'restart':
-      return services.restart(action.target)
-    case 'rollback':
-      return services.rollback(action.target)
-    case 'drain':
-      return nodes.drain(action.target)
-    case 'activate':
-      return nodes.activate(action.target)
-  }
+/** @param cluster May read all namespaces at once. A change must name one. */
+export async function carryOut(cluster: Cluster, action: Action): Promise<unknown> {
+  const { verb, target } = action
+  if (verb === 'drain' || verb === 'activate') return await cluster.namespace(defaultNamespace).nodes[verb](target)
+  const service = await cluster.services.get(target)
+  const { services } = cluster.namespace(namespaceOf(service))
+  return await (action.verb === 'scale' ? services.scale(service.id, action.replicas) : services[verb === 'restart' ? verb : 'rollback'](service.id))
 }

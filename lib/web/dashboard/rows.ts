@@ -7,6 +7,7 @@ import type { Status } from '../../contract/status.js'
 import type { Task } from '../../contract/tasks.js'
 import { clipped } from '../../model/event.js'
 import { modeName } from '../../model/mode.js'
+import { qualifiedName } from '../../model/namespace.js'
 import { isUnderWay } from '../../model/rollout.js'
 import { isTerminal, parseTaskId, settledMs, waitingMessage } from '../../model/task.js'
 import type { EventRow, LogRow, NodeRow, ServiceRow, StatusRow, TaskRow } from './protocol.js'
@@ -32,7 +33,7 @@ export function serviceRow(service: Service): ServiceRow {
   const { cpus = 0, memoryBytes = 0 } = spec.task.resources?.reserve ?? {}
   return {
     id,
-    name,
+    name: qualifiedName(service, name),
     mode: modeName(spec.mode),
     runs: clipped(spec.task.image?.split('@')[0] ?? spec.task.command?.join(' ') ?? ''),
     labels: labelTexts(spec.labels),
@@ -66,7 +67,8 @@ function serviceCondition({ job, gate, rollout, running, desired, why = '' }: Se
  */
 export function taskRows(tasks: readonly Task[], wallMs: number): TaskRow[] {
   return tasks.flatMap((task, at) => {
-    const { id, service, serviceName, slot, node, specVersion: version } = task
+    const { id, service, slot, node, specVersion: version } = task
+    const serviceName = qualifiedName(task, task.serviceName)
     const [later, earlier] = [tasks[at - 1], tasks[at + 1]].map((other) =>
       other?.service === service && other.slot === slot ? other : undefined,
     )
@@ -93,7 +95,9 @@ function hasFailed({ observed }: Task): boolean {
   return observed === 'failed' || observed === 'rejected'
 }
 
-export function eventRow({ id, at, kind, name, action, detail, by, lines = [] }: ClusterEvent): EventRow {
+export function eventRow(event: ClusterEvent): EventRow {
+  const { id, at, kind, action, detail, by, lines = [] } = event
+  const name = qualifiedName(event, event.name)
   return { id: String(id), atMs: at.getTime(), kind, name, action, detail, by, lines }
 }
 

@@ -32,8 +32,15 @@ function linesOf(name: string, value: number | Table): string[] {
       sample(`${name}_count`, count),
       ...linesOf(`${name}_max`, max),
     ]
-  const samples = Object.entries(value).map(([key, each]) => sample(`${name}{${label ?? 'key'}="${escaped(key)}"}`, each))
+  const samples = Object.entries(value).map(([key, each]) => sample(`${name}{${labelsOf(label, key)}}`, each))
   return samples.length === 0 ? [] : [...heading(name, type), ...samples]
+}
+
+/** A service outside `default` has the key `NAMESPACE/NAME`. */
+function labelsOf(label: string | undefined, key: string): string {
+  const [namespace, service] = key.split('/') as [string, string?]
+  if (label === 'service' && service !== undefined) return `namespace="${escaped(namespace)}",service="${escaped(service)}"`
+  return `${label ?? 'key'}="${escaped(key)}"`
 }
 
 function heading(name: string, type: string): string[] {

@@ -3,6 +3,7 @@ import { blobsOfTask, type StoredBlob } from '../../../model/blob.js'
 import type { InNamespace } from '../../../model/namespace.js'
 import type { TaskTemplate } from '../../../model/service.js'
 import type { View } from '../../view.js'
+import { releasedSpecs } from '../release/queries.js'
 
 /** Something that keeps a blob. */
 export interface BlobUse extends InNamespace {
@@ -30,6 +31,7 @@ export function* blobUses(view: View): Generator<BlobUse> {
   }
   for (const { name, task } of view.specs()) yield* ofTask(name, task, task.namespace)
   for (const { previous, namespace } of view.services()) if (previous) yield* ofTask(previous.name, previous.task, namespace)
+  for (const { spec, namespace } of releasedSpecs(view)) yield* ofTask(spec.name, spec.task, namespace)
   for (const { name, digest, namespace, isBuilt } of view.imageTags())
     if (!isBuilt) for (const blob of withLayers(view, [digest], namespace)) yield { blob, image: name }
 }

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { memory } from '../../../base/size-text.js'
 import type { Quota, QuotaName, QuotaUse } from '../../../model/quota.js'
 import type { View } from '../../view.js'
-import { releaseBytesIn } from '../release/size.js'
+import { releaseBytesIn } from '../release/queries.js'
 import { type Demand, demandIn, labelBytes } from './demand.js'
 
 interface QuotaRow {

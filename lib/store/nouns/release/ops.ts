@@ -9,7 +9,7 @@ import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { quotaOf, refuseOverQuota } from '../namespace/quotas.js'
 import { captured, writeReleases } from './capture.js'
-import { releaseBytesIn } from './size.js'
+import { releaseBytesIn } from './queries.js'
 
 const ofStack = { stack: string, namespace: optional(string) }
 const verdict = object({ outcome: oneOf(...releaseOutcomes), reason: string })

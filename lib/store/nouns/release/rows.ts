@@ -59,9 +59,7 @@ export const releases = noun({
         releasesOf: (of: OfStack): readonly Release[] => [...tables.release.valuesWithPrefix(prefixOf(of))],
         releasesIn: (namespace = defaultNamespace): Iterable<Release> => tables.release.valuesWithPrefix(`${namespace}/`),
         releasedSpec: (of: OfStack, digest: string) => tables.releasedSpec.get(releasedSpecKey(of, digest)),
-        /** What a rollback of any stack may bring back. Images and blobs that these specs name must be kept. */
-        releasedSpecs: (): Iterable<ServiceSpec> => tables.releasedSpec.values(),
-        releasedSpecsIn: (namespace: string): Iterable<ServiceSpec> => tables.releasedSpec.valuesWithPrefix(`${namespace}/`),
+        releases: (): Iterable<Release> => tables.release.values(),
       },
     }
   },
