@@ -98,7 +98,12 @@ export class WebServers {
   async #metrics(): Promise<Metrics> {
     const { peer, manager } = this.#world
     // A leader that loses its quorum must still report its own metrics.
-    const services = peer.leading ? await peer.namespace(allNamespaces).services.list({}, { deadlineMs: 2_000 }).catch(() => undefined) : undefined
+    const services = peer.leading
+      ? await peer
+          .namespace(allNamespaces)
+          .services.list({}, { deadlineMs: 2_000 })
+          .catch(() => undefined)
+      : undefined
     const view = manager()?.store.view()
     return {
       ...peer.metrics(),

@@ -28,7 +28,7 @@ function peerWorld(more: Partial<PeerHandle> = {}, worldMore: Parameters<typeof 
     ended: ended.promise,
     status: () => ({ cluster: 'cluster1' }),
     invite: async (role) => `skein://${role}@127.0.0.1:4001`,
-    watch: async function* () {},
+    namespace: () => ({ watch: async function* () {} }),
     on: () => undefined,
     doctor: () => Promise.reject(new Error('this peer is not examined')),
     async stop() {
@@ -269,10 +269,12 @@ t.test('a manager logs leader changes, node changes and task failures with times
   const told = deferred()
   const node = { name: 'w1', role: 'worker', state: 'down', why: 'its process died' } as unknown as Meta
   const { world, ready } = peerWorld({
-    watch: async function* () {
-      yield { type: 'set', kind: 'node', version: 1, object: node, was: { ...node, state: 'ready' } as unknown as Meta }
-      told.resolve()
-    },
+    namespace: () => ({
+      watch: async function* () {
+        yield { type: 'set', kind: 'node', version: 1, object: node, was: { ...node, state: 'ready' } as unknown as Meta }
+        told.resolve()
+      },
+    }),
     on: (_, listener) => listener({ leader: 'id-m2', term: 3 }),
   })
   const code = run(world, 'up')

@@ -20,7 +20,10 @@ const [viewer, coordinator, deployer, admin] = keyRoles
 const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s admin' | 'no key'])[] = [
   [/^(images\.(credentials|progress)|volumes\.admit|blobs\.locate|access\.used|audit\.report)$/, 'no key'],
   [/^(status|watch|namespaces\.(get|list))$/, keyRoles],
-  [/^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|configs\.list|tasks\.(stats|why))$/, [viewer, deployer, admin]],
+  [
+    /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|configs\.list|tasks\.(stats|why))$/,
+    [viewer, deployer, admin],
+  ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints)$/, [viewer, deployer, admin]],
   [/^(invite|backup|(tokens|ca|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],

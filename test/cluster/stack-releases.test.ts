@@ -51,7 +51,11 @@ t.test('a rollback brings back a whole release, and passes over one that failed'
   t.match(plan, { rollbackTo: 1, create: [{ name: 'shop_old' }], remove: [{ name: 'shop_added' }] })
   t.match(await stacks.rollback('shop', { ifVersion: plan.version }), { release: 3, rollbackTo: 1, converged: true })
   const { spec } = await services.get('shop_web')
-  t.match(spec, { mode: { replicas: 2 }, task: { env: { TAG: 'v1' }, secrets: [{ secret: 'shop_key' }] } }, 'a scale by hand stays')
+  t.match(
+    spec,
+    { mode: { replicas: 2 }, task: { env: { TAG: 'v1' }, secrets: [{ secret: 'shop_key' }] } },
+    'a scale by hand stays',
+  )
   t.ok(await secrets.matches('shop_key', 'one'))
   t.equal(runs.length, 2, 'the rollback ran no pre-deploy command')
 

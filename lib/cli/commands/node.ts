@@ -5,16 +5,16 @@ import type { Node } from '../../contract/nodes.js'
 import { driverTroubles } from '../../model/driver-status.js'
 import { softwareOf } from '../../model/level.js'
 import { allNamespaces } from '../../model/namespace.js'
-import { namespaceColumn } from '../output.js'
-import { taskColumns } from './task.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration, gathered } from '../flags.js'
+import { namespaceColumn } from '../output.js'
 import { type Column, labelTexts } from '../print.js'
 import { shownCall } from '../progress.js'
 import type { Session } from '../session.js'
 import { removeEach } from './remove-each.js'
 import type { WaitOptions } from './service-wait.js'
+import { taskColumns } from './task.js'
 
 export function addNodeCommands(program: Command, act: Act): void {
   const node = program.command('node').description('machines of the cluster')
@@ -95,7 +95,9 @@ async function drain(
     await (await session.cluster()).waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }], shownCall(session))
     node = await nodes.get(node.id, session.call)
     for (const task of node.drain?.stopped ?? [])
-      session.output.say(`${task} was stopped without a replacement: see skein task why ${task.replace(/^(.+)\/(.+)$/, '$2 --namespace $1')}`)
+      session.output.say(
+        `${task} was stopped without a replacement: see skein task why ${task.replace(/^(.+)\/(.+)$/, '$2 --namespace $1')}`,
+      )
   }
   return printAvailability(session, node)
 }

@@ -18,7 +18,10 @@ export async function findServices(cluster: Pick<PlainCalls, 'services' | 'tasks
   const explained = short.slice(0, explainedMax).map(async (service) => {
     const { name, running, desired } = service
     const reason = service.why ?? (await explain(cluster, service, call))
-    return warning(`${qualifiedName(service, name)} runs ${running} of ${desired}`, reason ?? `see skein service ps ${name}${flagOf(service)}`)
+    return warning(
+      `${qualifiedName(service, name)} runs ${running} of ${desired}`,
+      reason ?? `see skein service ps ${name}${flagOf(service)}`,
+    )
   })
   const others = short.slice(explainedMax).map((service) => qualifiedName(service, service.name))
   const list = short.some(({ namespace }) => namespace !== undefined) ? 'skein service ls --all-namespaces' : 'skein service ls'

@@ -283,7 +283,11 @@ class GoalTracker {
       namespace: allNamespaces,
     }))
     // Derive `away` from the node's state. Older releases do not set it on a drained node's tasks.
-    const tasks = items.map((task) => ({ ...task, name: qualifiedName(task, task.name), away: task.away || node.state === 'down' }))
+    const tasks = items.map((task) => ({
+      ...task,
+      name: qualifiedName(task, task.name),
+      away: task.away || node.state === 'down',
+    }))
     const words = `node ${node.name} is ${node.availability}, no longer drained: its tasks stay`
     const failure = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not drained' })
     return { ...this.#ends(node.name, tasks, stale), failure: node.availability === 'drain' ? undefined : failure }

@@ -28,5 +28,7 @@ export async function carryOut(cluster: Cluster, action: Action): Promise<unknow
   if (verb === 'drain' || verb === 'activate') return await cluster.namespace(defaultNamespace).nodes[verb](target)
   const service = await cluster.services.get(target)
   const { services } = cluster.namespace(namespaceOf(service))
-  return await (action.verb === 'scale' ? services.scale(service.id, action.replicas) : services[verb === 'restart' ? verb : 'rollback'](service.id))
+  return await (action.verb === 'scale'
+    ? services.scale(service.id, action.replicas)
+    : services[verb === 'restart' ? verb : 'rollback'](service.id))
 }

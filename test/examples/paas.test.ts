@@ -1,0 +1,42 @@
+import '../support/short-watch.js'
+import { once } from 'node:events'
+import type { Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import t from 'tap'
+import { processDriver } from '../../lib/index.js'
+import { eventually, startPeer } from '../cluster/support.js'
+
+// Compiled to dist/test/examples/.
+const { createPlatform, smallPlan } = await import(new URL('../../../examples/paas/platform.mjs', import.meta.url).href)
+
+t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothing else', async (t) => {
+  const peer = await startPeer(t, { drivers: [processDriver()] })
+  const { key } = await peer.access.create({ name: 'paas', role: 'admin' })
+  // Processes stand in for containers, so that the test needs no engine.
+  const server: Server = await createPlatform(key, { domain: 'paas.test', plan: { ...smallPlan, allow: ['all'] } })
+  t.teardown(() => void server.close().closeAllConnections())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const ask = async (method: string, path: string, token = '', body?: string) => {
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`
+    const response = await fetch(url, { method, headers: { authorization: `Bearer ${token}` }, ...(body && { body }) })
+    return { status: response.status, ...((await response.json()) as { token?: string; lines?: { text: string }[] }) }
+  }
+
+  const { token, ...ada } = await ask('POST', '/tenants/ada')
+  t.strictSame(ada, { status: 200, host: 'ada.paas.test' })
+  const { token: other } = await ask('POST', '/tenants/bob')
+  for (const name of ['ada', 'default']) t.match(await ask('POST', `/tenants/${name}`), { status: 409 })
+  for (const wrong of ['', `${token}x`]) t.match(await ask('GET', '/logs/web', wrong), { status: 401 })
+
+  const file = (more: string) => `services: {web: {command: [sh, -c, "echo at $HOST; exec sleep 600"], ${more}}}`
+  t.match(await ask('PUT', '/app', token, file('env_file: package.json')), { status: 400 }, 'no file of the platform')
+  t.match(await ask('PUT', '/app', token, file('labels: {a: $PATH}')), { status: 400 }, 'no variable of the platform')
+  t.match(await ask('PUT', '/app', token, file('')), { status: 200, release: 1, services: ['app_web'] })
+  await eventually('the line arrives', async () => (await ask('GET', '/logs/web', token)).lines?.[0]?.text === 'at ada.paas.test')
+  t.match(await ask('GET', '/logs/web', other), { status: 404 })
+
+  await peer.namespace('ada').kv.put('left', 'behind')
+  t.match(await ask('DELETE', '/account', token), { status: 200 })
+  t.match(await ask('GET', '/logs/web', token), { status: 401 })
+  await t.rejects(peer.namespaces.get('ada'), { code: 'ERR_SKEIN_NOT_FOUND' })
+})
