@@ -40,6 +40,11 @@ export class PeerLinks implements Socket<Far> {
     return [...this.links].filter(([node]) => node !== 'operator') as [string, Link<Peer>][]
   }
 
+  /** No pretended link belongs to an access key. */
+  linksOfRole(): readonly never[] {
+    return []
+  }
+
   linkChanged({ node, host, owner }: Socket<Far>, evidence: Evidence | undefined): void {
     if (owner === undefined) return
     if (evidence === undefined) {
