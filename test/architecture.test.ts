@@ -225,6 +225,9 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'peer/directory/control-file-location.ts',
     'security/join-token.ts',
     'overlay/transport/addresses.ts',
+    // Contexts check a key's form and store it, without a cluster.
+    'security/access-key.ts',
+    'storage/whole-file.ts',
   ]
   const inner = imports.filter(({ from, to }) => isDoor(from) && !cannotCall.includes(folderOf(to)) && !alsoAllowed.includes(to))
   t.strictSame(inner, [], 'no import of the inside of the client, a peer or a manager')

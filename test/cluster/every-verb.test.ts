@@ -11,7 +11,7 @@ import { ManagerChoice } from '../../lib/client/connection/manager-choice.js'
 import { type AnyVerb, isStream, type Result, traitsOf, verbNames } from '../../lib/contract/control.js'
 import { type Change, type Cluster, connect, inlineDriver, type KeyRole } from '../../lib/index.js'
 import { keyRoles } from '../../lib/model/access-key.js'
-import { eventually, freePorts, startPeer } from './support.js'
+import { freePorts, startPeer } from './support.js'
 import { sampleOf } from './verb-samples.js'
 
 const [viewer, coordinator, deployer, admin] = keyRoles
@@ -25,6 +25,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
     [viewer, deployer, admin],
   ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints)$/, [viewer, deployer, admin]],
+  [/^namespaces\.check$/, [deployer, admin]],
   [/^(invite|backup|(tokens|ca|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
   [/^(lease|(kv|leases|claims|runs|duties|topics|machines)\.\w+)$/, [coordinator, deployer, admin]],
@@ -45,6 +46,7 @@ async function populate(cluster: Cluster, name: string): Promise<readonly string
     await cluster.networks.create({ name }),
     await cluster.access.create({ name, role: 'viewer' }),
   ]
+  if (name !== 'olden') await peer.namespaces.update(name, { ports: [String(port)] })
   const task = { driver: 'inline', command: ['serve'], env: { A: data }, payload: data, resources: { reserve: { cpus: 0.01 } } }
   const spec = { name, task, update: { monitorMs: 0 }, routes: [{ host: `${name}.test`, port }] }
   const { id, version } = await cluster.services.create(spec)
@@ -113,18 +115,6 @@ t.test('every verb has a line in the table of rights', async (t) => {
     verbNames.filter((verb) => rightsOf(verb) === undefined),
     [],
   )
-})
-
-t.test('a task that waits for a port is not told who has it', async (t) => {
-  const [shop, [route]] = [
-    peer.namespace('shop'),
-    (await peer.namespace('rival').services.get('rival')).spec.routes as unknown as [{ port: number }],
-  ]
-  const task = { driver: 'inline', command: ['serve'] }
-  await shop.services.create({ name: 'late', task, routes: [{ host: 'shop.test', path: '/late', port: route.port }] })
-  const why = await eventually('a reason', async () => /port .*/.exec((await shop.tasks.why('late.1')).text)?.[0])
-  t.match(why, /is taken on 1 node by a task of another namespace/)
-  await shop.services.remove('late', { wait: true })
 })
 
 t.test('a watch shows each role its own kinds, and a viewer no values', async (t) => {

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../base/errors.js'
-import { isAccessString, parseAccessString, parseJoinString } from '../../security/index.js'
+import { isAccessString, parseAccessString } from '../../security/access-key.js'
+import { parseJoinString } from '../../security/join-token.js'
 import { type Act, formatOption } from '../command.js'
 import { type Context, checkContextName, findContext, readContexts, writeContexts } from '../contexts.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
