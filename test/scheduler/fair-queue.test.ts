@@ -131,3 +131,16 @@ t.test('a report says who waits for whom, and names other namespaces only to tho
   t.notMatch(describeTurn(small!.turn!, false) + summaryOf(small!), /n1|app1|89/)
   t.match(describeTurn(large!.turn!, false), /first in line.*smaller tasks that fit go first/)
 })
+
+t.test('a task that waits for the port of a stopping task is not told its name across namespaces', async (t) => {
+  const cluster = new TenantCluster({ shop: { allow: ['process'] } })
+  cluster.node('node')
+  const listening = { task: { command: ['serve'] }, ports: ['8000:8000'] }
+  const old = cluster.write('default/hidden', listening)
+  cluster.settle()
+  cluster.apply({ op: 'service.remove', id: old })
+  cluster.change('shop', { ports: ['8000'] })
+  const id = cluster.write('shop/web', listening)
+  cluster.plan()
+  t.match(summaryOf(planPlacement(cluster.tables, 0).explanations.get(`${id}.1`)!), /by a task of another namespace$/)
+})
