@@ -21,7 +21,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^(images\.(credentials|progress)|volumes\.admit|blobs\.locate|access\.used|audit\.report)$/, 'no key'],
   [/^(status|watch|namespaces\.(get|list))$/, keyRoles],
   [
-    /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|configs\.list|tasks\.(stats|why))$/,
+    /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|stacks\.history|configs\.list|tasks\.(stats|why))$/,
     [viewer, deployer, admin],
   ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints)$/, [viewer, deployer, admin]],
@@ -29,7 +29,10 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^(invite|backup|(tokens|ca|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
   [/^(lease|(kv|leases|claims|runs|duties|topics|machines)\.\w+)$/, [coordinator, deployer, admin]],
-  [/^(services|rollouts|releases|routes|tasks|secrets|configs|networks|volumes|images|builds|blobs)\.\w+$/, [deployer, admin]],
+  [
+    /^(services|rollouts|releases|routes|tasks|secrets|configs|networks|volumes|images|builds|blobs|releases)\.\w+$/,
+    [deployer, admin],
+  ],
 ]
 const rightsOf = (verb: AnyVerb) => rights.find(([pattern]) => pattern.test(verb))?.[1]
 
