@@ -36,7 +36,7 @@ const tagOf = async ({ services }: Cluster): Promise<string | undefined> => (awa
 t.test('a rollback brings back a whole release, and passes over one that failed', async (t) => {
   const runs: string[] = []
   const peer = await startPeer(t, { drivers: driversCounting(runs) })
-  await peer.namespaces.create({ name: 'team' })
+  await peer.namespaces.create({ name: 'team', allow: ['process'] })
   const cluster = peer.namespace('team')
   const { stacks, services, secrets } = cluster
   const more = 'secrets: [key], x-skein-pre-deploy: {command: migrate}'
@@ -106,7 +106,7 @@ t.test('the history is bounded, and keeps the last success with its secret', asy
 
 t.test('at its quota a namespace loses old releases, and is refused only when none can be spared', async (t) => {
   const peer = await startPeer(t, { drivers: driversCounting() })
-  await peer.namespaces.create({ name: 'team', quota: { releaseBytes: 20_000 } })
+  await peer.namespaces.create({ name: 'team', allow: ['process'], quota: { releaseBytes: 20_000 } })
   const cluster = peer.namespace('team')
   const padded = (tag: number) =>
     stackOf({ web: service(`environment: {PAD: ${'x'.repeat(4_000)}${tag}}`, 'serve', 'replicas: 0') })
@@ -120,7 +120,7 @@ t.test('at its quota a namespace loses old releases, and is refused only when no
 
   for (const { id } of (await cluster.services.list()).items) await cluster.services.remove(id)
   await peer.namespaces.remove('team')
-  await peer.namespaces.create({ name: 'team' })
+  await peer.namespaces.create({ name: 'team', allow: ['process'] })
   await t.rejects(cluster.stacks.history('shop'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'a namesake inherits no history')
 })
 
