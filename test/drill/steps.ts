@@ -24,6 +24,8 @@ export type Change =
   /** The service gets another name in the file, which is deployed with `--prune`. */
   | { readonly kind: 'rename'; readonly service: 'app' | 'web'; readonly version: 'good' | 'crashing' }
   | { readonly kind: 'rollback' }
+  /** Deploys a new image with a new secret, and rolls the whole stack back. */
+  | { readonly kind: 'stack-rollback' }
   /** Deploys a good version, pauses its rollout for `seconds`, and resumes it. */
   | { readonly kind: 'pause'; readonly seconds: number }
   | { readonly kind: 'scale'; readonly replicas: number }
@@ -70,6 +72,7 @@ const changeWords = {
   'update-db': {},
   rename: { service: ['app', 'web'], version: ['good', 'crashing'] },
   rollback: {},
+  'stack-rollback': {},
   pause: { seconds },
   scale: { replicas: count },
   drain: { host: targets, seconds },

@@ -29,6 +29,7 @@ const changes: readonly Card<Change>[] = [
   () => ({ kind: 'update-db' }),
   (dice) => ({ kind: 'rename', service: dice.pick(['app', 'web']), version: dice.pick(['good', 'crashing']) }),
   () => ({ kind: 'rollback' }),
+  () => ({ kind: 'stack-rollback' }),
   (dice) => ({ kind: 'pause', seconds: 1 + dice.below(10) }),
   (dice) => ({ kind: 'scale', replicas: 2 + dice.below(3) }),
   (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outage(dice) }),

@@ -41,6 +41,8 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
       return rename(operator, change, scene)
     case 'rollback':
       return rollBack(operator, scene)
+    case 'stack-rollback':
+      return rollBackStack(operator, { ...shop, app: { ...(await operator.release('good')), key: `key-${edit}` } }, scene)
     case 'pause':
       return pause(operator, change.seconds, scene)
     case 'scale': {
@@ -123,6 +125,14 @@ async function rollBack(operator: Operator, scene: Scene): Promise<FollowUp> {
   if (mayBeRefused && output.code === 1 && output.stderr.includes('ERR_SKEIN_PRECONDITION')) return undefined
   if (output.code !== 0) return conclude(operator, shop, output, scene)
   return conclude(operator, { ...shop, app: earlierApps.at(-1) ?? shop.app }, output, scene)
+}
+
+/** Changes by hand belong to no release, so the operator first records what runs by deploying it under a new label. */
+async function rollBackStack(operator: Operator, next: Shop, scene: Scene): Promise<FollowUp> {
+  const { shop } = operator
+  const earlier = { ...shop, app: { ...shop.app, label: `label-${operator.nextEdit()}` } }
+  const unfinished = (await deployGood(operator, earlier, scene)) ?? (await deployGood(operator, next, scene))
+  return unfinished ?? conclude(operator, earlier, await operator.skein(['stack', 'rollback', 'shop']), scene)
 }
 
 async function pause(operator: Operator, seconds: number, scene: Scene): Promise<FollowUp> {

@@ -33,6 +33,8 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await scale(operator, action.replicas)
     case 'rollback':
       return await rollBack(operator)
+    case 'stack-rollback':
+      return await rollBackStack(operator, edited('app', { label: `note${serial}` }), serial)
     case 'drain':
       return await world.judge.service.outage(() => drain(operator, action))
     case 'run-job':
@@ -91,6 +93,16 @@ async function rollBack(operator: Operator): Promise<void> {
   }
   await judgeCommand(world, weather, run, asked)
   operator.wanted = asked[0] && { ...wanted, app: asked[0] }
+}
+
+/** Changes by hand belong to no release, so the operator first deploys `earlier`. */
+async function rollBackStack(operator: Operator, earlier: Files, serial: number): Promise<void> {
+  for (const files of [earlier, { ...earlier, app: { ...earlier.app, version: `v${serial}-good`, secret: `key${serial}` } }]) {
+    await operator.deploy(files)
+    if (operator.wanted === undefined) return
+  }
+  operator.files = earlier
+  operator.wanted = (await command(operator, 'stack rollback shop', ...Object.values(earlier))) ? earlier : undefined
 }
 
 async function drain(operator: Operator, { host: target, seconds }: Extract<Change, { kind: 'drain' }>): Promise<void> {
