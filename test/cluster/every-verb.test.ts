@@ -29,10 +29,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^(invite|backup|(tokens|ca|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
   [/^(lease|(kv|leases|claims|runs|duties|topics|machines)\.\w+)$/, [coordinator, deployer, admin]],
-  [
-    /^(services|rollouts|releases|routes|tasks|secrets|configs|networks|volumes|images|builds|blobs|releases)\.\w+$/,
-    [deployer, admin],
-  ],
+  [/^(services|rollouts|releases|routes|tasks|secrets|configs|networks|volumes|images|builds|blobs)\.\w+$/, [deployer, admin]],
 ]
 const rightsOf = (verb: AnyVerb) => rights.find(([pattern]) => pattern.test(verb))?.[1]
 

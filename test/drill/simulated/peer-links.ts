@@ -40,11 +40,6 @@ export class PeerLinks implements Socket<Far> {
     return [...this.links].filter(([node]) => node !== 'operator') as [string, Link<Peer>][]
   }
 
-  /** No pretended link belongs to an access key. */
-  linksOfRole(): readonly never[] {
-    return []
-  }
-
   linkChanged({ node, host, owner }: Socket<Far>, evidence: Evidence | undefined): void {
     if (owner === undefined) return
     if (evidence === undefined) {
@@ -106,6 +101,7 @@ export class PeerLinks implements Socket<Far> {
 
   #pool(): LinkPool {
     const pool = {
+      linksOfRole: () => [],
       links: [],
       link: (node: string) => this.links.get(node),
       observe: (listener: (event: LinkEvent) => void) => {
