@@ -14,6 +14,7 @@ import type { Restoring } from '../store/backup-rule.js'
 import type { Op } from '../store/command.js'
 import { raisedFenceBase } from '../store/fences.js'
 import { brokenInvariants } from '../store/invariants.js'
+import { blobKey } from '../store/nouns/blob/rows.js'
 import { kinds, type Row } from '../store/rows.js'
 import { refusalOf } from '../store/store.js'
 import { Tables } from '../store/tables.js'
@@ -80,10 +81,18 @@ export class FoundedTables {
   /**
    * Call after the last row.
    * @param file Used in error messages.
+   * @param copies The files of blobs that the founder's directory will hold.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT when the rows are inconsistent
    */
-  finish(file: string): Tables {
+  finish(file: string, copies: ReadonlySet<string> = new Set()): Tables {
     const [tables, { cluster, nowMs: atMs }] = [this.#tables, this.#founder]
+    for (const { isRestored: _, ...blob } of tables.blobs())
+      if (copies.has(blob.file ?? ''))
+        tables.write({
+          kind: 'blob',
+          key: blobKey(blob.namespace, blob.digest),
+          record: { ...blob, holders: [this.#founder.node.id] },
+        })
     const fenceBase = raisedFenceBase(tables.counters.fenceBase, atMs)
     tables.write({ kind: 'counters', key: '', record: { ...tables.counters, fenceBase } })
     for (const record of this.#locatesPaths ? [] : unlocatedPaths(tables))

@@ -6,5 +6,6 @@
  */
 export { FoundedTables, type Founder } from './founded-tables.js'
 export { type BackupHead, headBytes, readHead } from './head.js'
+export { missingWords } from './missing.js'
 export { BackupReader } from './reader.js'
-export { type BackupSource, backupBytes } from './writer.js'
+export { type BackupSource, backupBytes, backupWithCopies, type CopyPart } from './writer.js'

@@ -30,10 +30,32 @@ export interface BackupSource {
 }
 
 /** Lazily yields the file in pieces of about 128 KiB. A large row makes a larger piece. */
-export function* backupBytes(
+export function* backupBytes(source: BackupSource, key: PassphraseKey): Generator<Uint8Array> {
+  const { pieces, rest } = yield* allButLast(source, key)
+  yield pieces.write(rest, 'last')
+}
+
+/** A part of an encrypted blob, as a node holds it. The parts of a file follow each other. */
+export interface CopyPart {
+  readonly file: string
+  readonly data: Uint8Array
+}
+
+/** Like `backupBytes`, with the copies of blobs before the last piece. */
+export async function* backupWithCopies(
+  source: BackupSource,
+  key: PassphraseKey,
+  copies: AsyncIterable<CopyPart>,
+): AsyncGenerator<Uint8Array> {
+  const { pieces, rest } = yield* allButLast(source, key)
+  for await (const part of copies) yield pieces.write(encode(part), 'more follow')
+  yield pieces.write(rest, 'last')
+}
+
+function* allButLast(
   { cluster, index, rows, nowMs, openSecret }: BackupSource,
   { salt, key }: PassphraseKey,
-): Generator<Uint8Array> {
+): Generator<Uint8Array, { readonly pieces: PieceWriter; readonly rest: Uint8Array }> {
   const head = writeHead({
     release: releaseVersion,
     level: levelOf(cluster),
@@ -56,5 +78,5 @@ export function* backupBytes(
     gathered = []
     sizeBytes = 0
   }
-  yield pieces.write(encode(gathered), 'last')
+  return { pieces, rest: encode(gathered) }
 }

@@ -23,16 +23,21 @@ const retryMs = 1_000
 /** Long enough for an election. */
 const locateWithinMs = 30_000
 
+/** The plain bytes of `fetchPieces`. */
+export async function* fetchBlob(...request: Parameters<typeof fetchPieces>): AsyncGenerator<Uint8Array> {
+  for await (const { plain } of fetchPieces(...request)) yield plain
+}
+
 /**
- * Yields the plain pieces. After a failure it goes on at the same piece, with the next holder.
+ * Yields the verified pieces. After a failure it goes on at the same piece, with the next holder.
  * @param locate With `true`, a holder's copy was damaged or gone.
  * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_PRECONDITION (no holder answers), or as `locate`
  */
-export async function* fetchBlob(
+export async function* fetchPieces(
   { bulk, clock }: FetchWorld,
   locate: (isDoubted: boolean) => Promise<BlobLocation>,
   signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
+): ReturnType<typeof openPieces> {
   const hash = createHash('sha256')
   let [index, advancedAtMs] = [0, clock.now()]
   for (let blob = await locate(false); ; blob = await locate(false)) {
@@ -40,10 +45,10 @@ export async function* fetchBlob(
     for (const { name, ...holder } of blob.holders) {
       try {
         const chunks = bulk.read(holder, { name: blob.file, offset: sealedOffsetOf(index) }, signal)
-        for await (const { plain } of openPieces(blob, index, chunks)) {
-          hash.update(plain)
+        for await (const piece of openPieces(blob, index, chunks)) {
+          hash.update(piece.plain)
           index++
-          yield plain
+          yield piece
           advancedAtMs = clock.now()
         }
       } catch (error) {

@@ -1,4 +1,4 @@
-/** The sender's side of an upload. A client runs it over its link, and the leader runs it for an image that a node has built. */
+/** The sender's side of an upload. */
 import type { Clock } from '../base/clock.js'
 import { isSkeinError, SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
@@ -12,6 +12,13 @@ export interface BlobSource {
   /** Returns `length` bytes, or fewer at the end. */
   read(offset: number, length: number): Promise<Uint8Array>
 }
+
+/** A blob that lies on a node. `pass` has the leader fetch and write a part, and answers as `blobs.write` does. */
+export interface RemoteSource extends Omit<BlobSource, 'read'> {
+  pass(offset: number, length: number): Promise<number | null>
+}
+
+export type Source = BlobSource | RemoteSource
 
 type UploadVerb = 'blobs.reserve' | 'blobs.write' | 'blobs.await'
 
@@ -29,38 +36,36 @@ const writeMs = 500
  * Sends what the cluster lacks, and waits for the second copies. Resolves with the bytes that were sent.
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED
  */
-export async function sendBlobs(port: BlobPort, clock: Clock, given: readonly BlobSource[], o: TransferOptions): Promise<number> {
+export async function sendBlobs(port: BlobPort, clock: Clock, given: readonly Source[], o: TransferOptions): Promise<number> {
   const sources = new Map(given.map((source) => [source.digest, source]))
   const blobs = [...sources.values()].map(({ digest, sizeBytes }) => ({ digest, sizeBytes }))
   /** The offsets of the blobs that were missing. */
-  const offsets = new Map<BlobSource, number>()
+  const offsets = new Map<Source, number>()
   let [sentBytes, lengthBytes, advancedAtMs, reservedAtMs] = [0, pieceBytes, clock.now(), 0]
 
-  const reserve = async (): Promise<readonly BlobSource[]> => {
+  const reserve = async (): Promise<readonly Source[]> => {
     reservedAtMs = clock.now()
     return (await port('blobs.reserve', { blobs })).flatMap((digest) => sources.get(digest) ?? [])
   }
   const renew = async (): Promise<unknown> => clock.now() - reservedAtMs > renewAfterMs && (await reserve())
 
-  async function send(source: BlobSource): Promise<void> {
-    const { digest, sizeBytes } = source
+  async function send(source: Source): Promise<void> {
+    const { sizeBytes } = source
     // Most small blobs are new. For a large one, a write without data asks where to go on.
-    let data = sizeBytes <= pieceBytes ? await source.read(0, pieceBytes) : new Uint8Array()
+    let length = sizeBytes <= pieceBytes ? sizeBytes : 0
     for (let offset = 0; ; ) {
       const beganMs = clock.now()
-      const next = await port('blobs.write', { digest, offset, data })
+      const next = await write(port, source, offset, length)
       const isQuick = clock.now() - beganMs < writeMs
       lengthBytes = Math.min(writeBytesMax, Math.max(pieceBytes, isQuick ? lengthBytes * 2 : lengthBytes / 2))
-      sentBytes += data.length
+      sentBytes += length
       offset = next ?? sizeBytes
       if (offset > (offsets.get(source) ?? 0)) advancedAtMs = clock.now()
       offsets.set(source, offset)
       o.onProgress?.(sum(offsets.values()), sum([...offsets.keys()].map((each) => each.sizeBytes)))
       if (next === null) return
       await renew()
-      data = await source.read(offset, lengthBytes)
-      if (data.length !== Math.min(lengthBytes, sizeBytes - offset))
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', 'it changed while it was sent; try again', { what: 'digest' })
+      length = Math.min(lengthBytes, sizeBytes - offset)
     }
   }
 
@@ -88,6 +93,13 @@ export async function sendBlobs(port: BlobPort, clock: Clock, given: readonly Bl
       await pause(clock, retryMs, o.signal)
     }
   }
+}
+
+async function write(port: BlobPort, source: Source, offset: number, length: number): Promise<number | null> {
+  if ('pass' in source) return await source.pass(offset, length)
+  const data = await source.read(offset, length)
+  if (data.length === length) return await port('blobs.write', { digest: source.digest, offset, data })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', 'it changed while it was sent; try again', { what: 'digest' })
 }
 
 function interrupted(words: string): SkeinError {

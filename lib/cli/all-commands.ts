@@ -11,6 +11,7 @@ import { addDutyCommands } from './commands/duty.js'
 import { addHistoryCommands } from './commands/events.js'
 import { addFenceCommand } from './commands/fence.js'
 import { addWhyCommand } from './commands/http.js'
+import { addImageCommands } from './commands/image.js'
 import { addJobCommands } from './commands/job.js'
 import { addKvCommands } from './commands/kv.js'
 import { addLabCommand } from './commands/lab.js'
@@ -55,6 +56,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addDutyCommands(program, act)
   addWhyCommand(program, act)
   addVolumeCommands(program, act)
+  addImageCommands(program, act)
   addRegistryCommands(program, act)
   addAccessCommands(program, act)
   addContextCommands(program, act)

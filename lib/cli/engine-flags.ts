@@ -8,6 +8,7 @@ export interface EngineFlags {
   readonly docker?: string | false
   readonly allowPrivileged?: boolean
   readonly addressPool?: readonly string[]
+  readonly credentialHelper?: readonly string[]
   readonly keepTasks?: boolean
 }
 
@@ -22,19 +23,41 @@ export function addEngineFlags(command: Command): Command {
       'addresses for networks, such as 10.208.0.0/12; may be repeated',
       (pool, pools: string[] = []) => [...pools, pool],
     )
+    .option(
+      '--credential-helper <registry=name>',
+      'get logins to a registry from docker-credential-NAME; may be repeated',
+      (helper, helpers: string[] = []) => [...helpers, helper],
+    )
     .option('--keep-tasks', 'leave containers running when this peer stops; the cluster waits 60 s for its next start')
     .optionsGroup('Options:')
 }
 
 /** Adds the docker driver to the default drivers if this host has an engine. */
 export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: string): Promise<Pick<PeerOptions, 'drivers'>> {
-  const { allowPrivileged = false, addressPool: addressPools } = flags
+  const { allowPrivileged = false, addressPool: addressPools, credentialHelper } = flags
   const socket = flags.docker ?? world.findEngine?.()
   if (socket === undefined || socket === false) {
-    if (!allowPrivileged && addressPools === undefined) return {}
-    const option = allowPrivileged ? '--allow-privileged' : '--address-pool'
+    if (!allowPrivileged && addressPools === undefined && credentialHelper === undefined) return {}
+    const option = allowPrivileged ? '--allow-privileged' : addressPools ? '--address-pool' : '--credential-helper'
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option} needs a Docker engine; name its socket with --docker`, { option })
   }
   const [{ dockerDriver }, { defaultDrivers }] = await Promise.all([import('../drivers/index.js'), import('../peer/options.js')])
-  return { drivers: [...defaultDrivers(dir), dockerDriver({ socket, allowPrivileged, ...(addressPools && { addressPools }) })] }
+  return {
+    drivers: [
+      ...defaultDrivers(dir),
+      dockerDriver({
+        socket,
+        allowPrivileged,
+        ...(addressPools && { addressPools }),
+        ...(credentialHelper && { credentialHelpers: Object.fromEntries(credentialHelper.map(helperOf)) }),
+      }),
+    ],
+  }
+}
+
+function helperOf(given: string): readonly [string, string] {
+  const [, registry, name] = /^([^=]+)=(?:docker-credential-)?(.+)$/.exec(given) ?? []
+  if (registry !== undefined && name !== undefined) return [registry, name]
+  const words = `--credential-helper: expected REGISTRY=NAME, such as 123.dkr.ecr.eu-west-1.amazonaws.com=ecr-login, got ${given}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: '--credential-helper', got: given })
 }

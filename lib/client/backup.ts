@@ -4,19 +4,21 @@ import type { BackupOptions } from '../contract/backup.js'
 import { refuseUnknown } from '../contract/call-options.js'
 import type { ControlCaller } from '../contract/control.js'
 import { keyFromPassphrase } from '../security/index.js'
+import { refuseNonFlags } from './workflow.js'
 
 /** Attempts before the first byte. Managers stop one after another in a rolling upgrade, which must not fail a backup. */
 const triesMax = 5
 
 /** Implements `Cluster.backup`. The key is derived here, so the manager never sees the passphrase. */
 export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGenerator<Uint8Array> {
-  refuseUnknown('backup', o, ['passphrase', 'signal'] satisfies (keyof BackupOptions)[])
-  const { passphrase, signal } = o
+  refuseUnknown('backup', o, ['passphrase', 'images', 'signal'] satisfies (keyof BackupOptions)[])
+  const { passphrase, images, signal } = o
+  refuseNonFlags('backup', { images })
   const { salt, key } = await keyFromPassphrase(passphrase)
   let isBegun = false
   for (let tries = 1; ; tries++) {
     try {
-      for await (const piece of caller.stream('backup', { salt, key }, signal)) {
+      for await (const piece of caller.stream('backup', { salt, key, ...(images && { images }) }, signal)) {
         isBegun = true
         yield piece
       }

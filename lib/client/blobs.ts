@@ -1,14 +1,14 @@
 /** Implements `Cluster.blobs`. */
 import { stat } from 'node:fs/promises'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
-import { type BlobSource, sendBlobs, sourceOfBytes, sourceOfFile } from '../blobs/index.js'
+import { type BlobSource, type Source, sendBlobs, sourceOfBytes, sourceOfFile } from '../blobs/index.js'
 import { type Blobs, digestsPerCallMax, type TransferOptions } from '../contract/blobs.js'
 import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
 import { blobsLevel, shortDigest } from '../model/blob.js'
 import type { Calls } from './calls.js'
 
 /** The deadline of each call. A new leader first reads what an upload has so far, which may be gigabytes. */
-const stepMs = 300_000
+export const stepMs = 300_000
 
 export function blobsOver(calls: Calls): Blobs {
   return {
@@ -30,7 +30,7 @@ export function blobsOver(calls: Calls): Blobs {
 }
 
 /** Resolves with the bytes that were sent. Errors begin with `what`. */
-export function send({ call, clock }: Calls, what: string, sources: readonly BlobSource[], o: TransferOptions): Promise<number> {
+export function send({ call, clock }: Calls, what: string, sources: readonly Source[], o: TransferOptions): Promise<number> {
   const step = { ...signalOf(o), deadlineMs: stepMs }
   return sendBlobs((verb, params) => call(verb, params, step), clock, sources, o).catch(failureOf(what))
 }

@@ -6,19 +6,26 @@ import type { Cluster } from '../contract/cluster.js'
 import type { Params } from '../contract/control.js'
 import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../contract/images.js'
 import { passwordCharsMax } from '../contract/images.js'
+import type { SavedBuild } from '../drivers/engine-store.js'
+import { blobsLevel } from '../model/blob.js'
 import { dockerHub } from '../model/image.js'
 import type { ServiceSpec } from '../model/service.js'
 import { invalid } from '../model/validate.js'
+import { send, stepMs as transferStepMs } from './blobs.js'
 import type { Calls } from './calls.js'
 
 type Caller = Calls['call']
 
-export function imagesOver({ call }: Calls): Pick<Cluster, 'images' | 'registries' | 'volumes'> {
+export function imagesOver(calls: Calls): Pick<Cluster, 'images' | 'registries' | 'volumes'> {
+  const { call } = calls
   return {
     images: {
       // Managers of earlier releases do not know the verb, and a spec without an image does not need it.
       pin: async (spec, o) => (spec.task?.image === undefined ? spec : await pinImage(call, spec, o)),
-      build: (spec, o) => buildImage(call, spec, o),
+      build: (spec, o) => buildImage(calls, spec, o),
+      push: async (image, o) => await (await import('./push-image.js')).pushImage(calls, image, o),
+      list: (o) => call('images.list', {}, o),
+      remove: async (name, o) => void (await call('images.remove', { name, force: o?.force ?? false }, o, { own: ['force'] })),
     },
     registries: {
       async login(spec, o) {
@@ -71,17 +78,23 @@ const buildKeys = [
 /** The deadline of each call. The build as a whole has none. */
 const stepMs = 60_000
 
-async function buildImage(call: Caller, spec: BuildSpec, o: BuildOptions = {}): Promise<BuiltImage> {
+async function buildImage(calls: Calls, spec: BuildSpec, o: BuildOptions = {}): Promise<BuiltImage> {
+  const { call } = calls
   refuseUnknown('images.build', spec, buildKeys)
-  refuseUnknown('images.build', o, ['signal', 'onOutput'], sharedOptions)
+  refuseUnknown('images.build', o, ['signal', 'onOutput', 'onProgress'], sharedOptions)
   const { context: _context, dockerfileInline: _inline, ...settings } = spec
   const { openContext } = await import('../images/index.js')
   const { dockerfile, registries, pieces } = await openContext(spec)
   const step = { ...signalOf(o), deadlineMs: stepMs }
-  const asked = (await call('status', {}, step)).node
+  const { node: asked, level = 1 } = await call('status', {}, step)
   const { nodeName, ...build } = await call(
     'builds.start',
-    { node: asked, registries, settings: { ...settings, dockerfile } as Params<'builds.start'>['settings'] },
+    {
+      node: asked,
+      registries,
+      settings: { ...settings, dockerfile } as Params<'builds.start'>['settings'],
+      ...(level >= blobsLevel && { store: true }),
+    },
     step,
   )
   try {
@@ -97,14 +110,39 @@ async function buildImage(call: Caller, spec: BuildSpec, o: BuildOptions = {}): 
       for (const line of lines) o.onOutput?.(line)
       from = next
       if (end === undefined) continue
-      const { digest, failure } = end
+      const { digest, failure, saved } = end
       if (failure !== undefined)
         throw new SkeinError('ERR_SKEIN_PRECONDITION', `building ${spec.image} on ${nodeName}: ${failure}`, { what: 'build' })
+      if (saved !== undefined) await storeBuild(calls, spec.image, build, saved, o)
       const isPushed = digest !== undefined
-      return { image: isPushed ? `${spec.image}@${digest}` : spec.image, isPushed, node: build.node, nodeName }
+      return {
+        image: isPushed ? `${spec.image}@${digest}` : spec.image,
+        isPushed,
+        node: build.node,
+        nodeName,
+        ...(saved && { stored: saved.digest }),
+      }
     }
   } finally {
     // If this call fails, the node drops the build by itself after two minutes.
     await call('builds.end', build, { deadlineMs: 2_000 }).catch(() => undefined)
   }
+}
+
+/** The bytes go from the building node to the leader, and not through this process. */
+async function storeBuild(
+  calls: Calls,
+  name: string,
+  build: Params<'builds.end'>,
+  saved: SavedBuild,
+  o: BuildOptions,
+): Promise<void> {
+  const step = { ...signalOf(o), deadlineMs: transferStepMs }
+  const sources = saved.blobs.map(({ digest, sizeBytes }) => ({
+    digest,
+    sizeBytes,
+    pass: (offset: number, length: number) => calls.call('builds.send', { ...build, digest, offset, length }, step),
+  }))
+  await send(calls, `image ${name}`, sources, o)
+  await calls.call('images.store', { name, digest: saved.digest, isBuilt: true }, step)
 }

@@ -8,6 +8,8 @@ import { bytes } from './schemas.js'
 export interface BackupOptions {
   /** Must not be empty. The backup cannot be restored without this passphrase. */
   readonly passphrase: string
+  /** Also holds the images of the built-in registry. The files of services are always held. Default false. */
+  readonly images?: boolean
   /** Stops the backup with ERR_SKEIN_ABORTED. */
   readonly signal?: AbortSignal
 }
@@ -18,7 +20,11 @@ const bytesOf = (length: number) => v.pipe(bytes, v.length(length, `expected ${l
 export const backupVerbs = {
   /** The chunks of the backup file, encrypted with this key. */
   backup: verb({
-    params: v.strictObject({ salt: bytesOf(passphraseSaltBytes), key: bytesOf(sealKeyBytes) }),
+    params: v.strictObject({
+      salt: bytesOf(passphraseSaltBytes),
+      key: bytesOf(sealKeyBytes),
+      images: v.exactOptional(v.literal(true)),
+    }),
     result: returns<Uint8Array>(),
     effect: 'stream',
     servedBy: 'manager',

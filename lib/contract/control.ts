@@ -23,6 +23,7 @@ import { rolloutVerbs } from './rollouts.js'
 import { routeVerbs } from './routes.js'
 import { serviceVerbs } from './services.js'
 import { statusVerbs } from './status.js'
+import { storedImageVerbs } from './stored-images.js'
 import { taskVerbs } from './tasks.js'
 import { topicVerbs } from './topics.js'
 import { volumeVerbs } from './volumes.js'
@@ -49,6 +50,7 @@ export const verbs = {
   ...routeVerbs,
   ...serviceVerbs,
   ...statusVerbs,
+  ...storedImageVerbs,
   ...taskVerbs,
   ...topicVerbs,
   ...volumeVerbs,

@@ -8,6 +8,7 @@ import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { List } from './objects.js'
 import { bytes, count, labels, nothing, shortText, spec } from './schemas.js'
+import type { PushOptions, StoredImage } from './stored-images.js'
 
 export interface BuildSpec extends BuildSettings {
   /** A directory on the caller's host, or the files themselves by their relative paths. Then no disk is read. */
@@ -21,13 +22,17 @@ export interface BuildOptions {
   readonly signal?: AbortSignal
   /** Receives each line that the builder prints. */
   readonly onOutput?: (line: string) => void
+  /** Is called while the cluster takes in an image that goes to no outside registry. */
+  readonly onProgress?: (doneBytes: number, sizeBytes: number) => void
 }
 
 export interface BuiltImage {
   /** The value for `task.image`. A pushed image includes its digest. */
   readonly image: string
-  /** If false, only the building node has the image. */
+  /** Whether the image went to an outside registry. */
   readonly isPushed: boolean
+  /** The digest under which the cluster stores the image. Without this and `isPushed`, only the building node has it. */
+  readonly stored?: string
   /** The id of the node that built the image. */
   readonly node: string
   /** The name of the node that built the image. */
@@ -43,10 +48,23 @@ export interface Images {
    */
   pin(spec: ServiceSpec, o?: Call & { readonly onWarning?: (words: string) => void }): Promise<ServiceSpec>
   /**
-   * Builds with the engine of the node that is asked, and pushes to the registry that `image` names.
+   * Builds with the engine of the node that is asked, and pushes to the registry that `image` names, or else to the built-in one.
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (no engine, or the build or the push failed), ERR_SKEIN_ABORTED
    */
   build(spec: BuildSpec, o?: BuildOptions): Promise<BuiltImage>
+  /**
+   * Sends an image of this host's Docker engine to the built-in registry. Only missing layers travel.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the wrong platform, no engine, or below level 5), ERR_SKEIN_STORAGE (a
+   * full disk), ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_ABORTED
+   */
+  push(image: string, o?: PushOptions): Promise<StoredImage & { readonly sentBytes: number }>
+  /** Lists the names in the built-in registry. */
+  list(o?: Call): Promise<List<StoredImage>>
+  /**
+   * Removes a name from the built-in registry. The layers stay while a version of a service needs them.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (a service runs the image, and `force` is not set)
+   */
+  remove(image: string, o?: Call & { readonly force?: boolean }): Promise<void>
 }
 
 export interface LoginSpec {
@@ -133,9 +151,14 @@ export const imageVerbs = {
     keyRole: 'none',
     level: 3,
   }),
-  /** `node` is the preferred builder. `registries` are those of the base images. */
+  /** `node` is the preferred builder. `registries` are those of the base images. `store` needs level 5. */
   'builds.start': verb({
-    params: v.strictObject({ node: shortText, registries: v.array(shortText), settings: buildSettings }),
+    params: v.strictObject({
+      node: shortText,
+      registries: v.array(shortText),
+      settings: buildSettings,
+      store: v.exactOptional(v.literal(true)),
+    }),
     result: returns<Pick<BuiltImage, 'node' | 'nodeName'> & { readonly build: string }>(),
     effect: 'write',
     access: 'operators',

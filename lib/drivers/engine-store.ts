@@ -2,6 +2,7 @@
 
 import type { Credentials } from '../model/image.js'
 import type { Scoped } from '../model/scope.js'
+import type { TaskBlobs } from './task-blobs.js'
 
 /** What a registry said about a tag or a login. */
 export type RegistryAnswer =
@@ -74,7 +75,14 @@ export interface BuildOutput {
   /** The position from which to read on. */
   readonly next: number
   /** Set once the build has ended. A pushed image has a digest. */
-  readonly end?: { readonly digest?: string; readonly failure?: string }
+  readonly end?: { readonly digest?: string; readonly failure?: string; readonly saved?: SavedBuild }
+}
+
+/** A built image that waits on its node to be sent as blobs. */
+export interface SavedBuild {
+  /** That of the configuration. */
+  readonly digest: string
+  readonly blobs: readonly { readonly digest: string; readonly sizeBytes: number }[]
 }
 
 /** Something on a host that keeps containers from working. */
@@ -116,7 +124,8 @@ export interface EngineCalls {
     { readonly registry: string; readonly credentials: Credentials },
     { readonly type: 'denied' | 'unreachable'; readonly why: string } | null,
   ]
-  askRegistry: [{ readonly image: string; readonly credentials?: Credentials }, RegistryAnswer]
+  /** With `isHelped`, the node may ask its credential helpers. */
+  askRegistry: [{ readonly image: string; readonly credentials?: Credentials; readonly isHelped?: boolean }, RegistryAnswer]
   /** Whether the engine's operator allows this registry without verified TLS. */
   isInsecure: [{ readonly registry: string }, boolean]
   /** Removes the images that this cluster brought, except those with the listed references or ids. */
@@ -126,6 +135,10 @@ export interface EngineCalls {
       readonly build: string
       readonly settings: BuildSettings
       readonly push: boolean
+      /** The cluster stores the result. `last` is what it has under the name. */
+      readonly store?: { readonly last?: SavedBuild }
+      /** The registries for which the node may ask its credential helpers. */
+      readonly helped?: readonly string[]
       readonly logins: Readonly<Record<string, Credentials>>
     },
     null,
@@ -134,6 +147,8 @@ export interface EngineCalls {
   feedBuild: [{ readonly build: string; readonly offset: number; readonly data: Uint8Array }, boolean]
   /** Waits a few seconds if there is no new output. */
   readBuild: [{ readonly build: string; readonly from: number }, BuildOutput]
+  /** Reads from a blob of `saved`. */
+  readBuilt: [{ readonly build: string; readonly digest: string; readonly offset: number; readonly length: number }, Uint8Array]
   /** Forgets a build, and cancels it if it still runs. */
   endBuild: [{ readonly build: string }, null]
   listVolumes: [Record<never, never>, readonly EngineVolume[]]
@@ -158,6 +173,10 @@ export interface EngineStoreHost {
   /** The node's present name. */
   nodeName?(): string
   readonly node: string
+  /** The layers of stored images. */
+  readonly blobs?: TaskBlobs
+  /** A directory on the peer's disk for large temporary files. Default: the system's. */
+  scratchDir?(): Promise<string>
   /** The login of the task's namespace, which is absent in `default`. */
   credentials(image: string, signal: AbortSignal, namespace?: string): Promise<Credentials | undefined>
   /** Asks whether the task's data is what the cluster expects. @param imagePaths The image's VOLUME paths that no mount covers. */

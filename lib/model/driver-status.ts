@@ -3,6 +3,7 @@
 import { type Abilities, abilitiesOf, type Declarations, unmetNeed } from './driver-abilities.js'
 import type { Node } from './node.js'
 import type { ResolvedServiceSpec } from './service.js'
+import { runsPlatform } from './stored-image.js'
 
 /** Ends the trouble of a driver whose peer may not open the engine's socket. `drivers/docker/engine` writes these words. */
 export const closedSocketWords = 'refuses this user; add the user to the group docker'
@@ -37,6 +38,9 @@ export function driverObstacle({ description }: Described, task: ResolvedService
   const status = description?.driverStatus?.[driver]
   if (container?.privileged === true && status?.allowsPrivileged === false)
     return 'privileged containers are not allowed; start the peer with --allow-privileged'
+  const builtFor = container?.platform === undefined ? task.localImage?.platform : undefined
+  if (builtFor !== undefined && !runsPlatform({ description }, builtFor))
+    return `wrong platform: the image is built for ${builtFor}`
   return unmetNeed(task, abilitiesOf(driver, description?.driverAbilities)) ?? status?.trouble
 }
 

@@ -22,12 +22,17 @@ export interface LocalImage {
   readonly ids: Readonly<Record<string, string>>
   /** The digest under which the cluster itself stores the image. Every node can then get it, and `ids` is empty. */
   readonly stored?: string
+  /** The platform of a stored image, such as `linux/amd64`. Nodes of another platform get no task. */
+  readonly platform?: string
 }
 
 export interface Credentials {
   readonly username: string
   readonly password: string
 }
+
+/** With this user name, a credential helper gives a refresh token, which only an engine can exchange. */
+export const tokenUser = '<token>'
 
 /** The replicated record of a login. */
 export interface RegistryLogin {

@@ -232,6 +232,7 @@ const task = {
       name: { level: 3, change: 'replace', tenant: true, isRequired: true, schema: text(/^.{1,512}$/, 'an image') },
       ids: { level: 3, change: 'replace', tenant: true, isRequired: true, schema: imageIds },
       stored: { level: 5, change: 'replace', tenant: true, schema: text(blobDigestForm, blobDigestWords) },
+      platform: { level: 5, change: 'replace', tenant: true, schema: platform },
     },
   },
   mounts: {

@@ -1,8 +1,8 @@
 /** Creates the directory of a founding manager whose tables are already filled. */
 
-import { access, readdir, rm } from 'node:fs/promises'
+import { access, type FileHandle, mkdir, open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Founder } from '../backup/index.js'
+import type { CopyPart, Founder } from '../backup/index.js'
 import { assert } from '../base/assert.js'
 import { isError, isSkeinError, SkeinError } from '../base/errors.js'
 import type { Random } from '../base/random.js'
@@ -71,7 +71,12 @@ export async function refuseUsed(dir: string): Promise<void> {
  * Writes the keys first and the identity last, so that a peer refuses a directory left incomplete by a crash.
  * @throws {SkeinError} as `refuseUsed`, and ERR_SKEIN_STORAGE
  */
-export async function writeFounder(path: string, founder: PlannedFounder, tables: Tables): Promise<void> {
+export async function writeFounder(
+  path: string,
+  founder: PlannedFounder,
+  tables: Tables,
+  copies: AsyncIterable<CopyPart> | readonly CopyPart[] = [],
+): Promise<void> {
   const { cluster, node, identity, keys, dataKey } = founder
   const wasThere = await access(path).then(
     () => true,
@@ -88,14 +93,35 @@ export async function writeFounder(path: string, founder: PlannedFounder, tables
     const note = await AppliedNote.open(storage, systemClock)
     note.reached(tables.version)
     await note.close()
+    await writeCopies(dir.blobs, copies).catch((cause: unknown) => {
+      throw cause instanceof SkeinError ? cause : unusable(dir, cause)
+    })
     await writeIdentity(dir, identity)
     await ignoreInGit(path)
     isDone = true
   } finally {
     await storage.close()
     // On failure, remove only what this call created.
-    const made = wasThere ? [keyFile, 'raft', 'identity.json', 'db'].map((name) => join(path, name)) : [path]
+    const made = wasThere ? [keyFile, 'raft', 'identity.json', 'db', 'blobs'].map((name) => join(path, name)) : [path]
     if (!isDone) for (const each of made) await rm(each, { recursive: true, force: true })
+  }
+}
+
+async function writeCopies(dir: string, copies: AsyncIterable<CopyPart> | readonly CopyPart[]): Promise<void> {
+  let last: { readonly file: string; readonly handle: FileHandle } | undefined
+  try {
+    for await (const { file, data } of copies) {
+      if (last?.file !== file) {
+        await last?.handle.datasync()
+        await last?.handle.close()
+        await mkdir(dir, { recursive: true, mode: 0o700 })
+        last = { file, handle: await open(join(dir, file), 'w', 0o600) }
+      }
+      await last.handle.writeFile(data)
+    }
+    await last?.handle.datasync()
+  } finally {
+    await last?.handle.close()
   }
 }
 

@@ -1,5 +1,7 @@
 /** Founds a new cluster from a backup, as the directory of its first manager. */
+
 import { type FileHandle, open } from 'node:fs/promises'
+import type { CopyPart } from '../backup/index.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { systemClock, systemRandom } from '../base/system.js'
 import { refuseUnknown } from '../contract/call-options.js'
@@ -41,6 +43,11 @@ export interface RestoredCluster {
   readonly configs: number
   /** Names of the nodes that get their labels and availability back when they join. */
   readonly nodes: readonly string[]
+  /**
+   * The images and files that the backup did not hold, if there are any. Nothing is collected until each is pushed or deployed
+   * again, or no longer needed.
+   */
+  readonly missing?: readonly string[]
 }
 
 /** Bytes read and loaded in one turn of the event loop. */
@@ -65,10 +72,8 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected the path of a new directory', { option: 'dir', got: dir })
   checkedAs('name', name, checkNodeName)
   // Loaded lazily: the store and Raft storage are half of all modules, and most peers never restore.
-  const [{ BackupReader, FoundedTables, headBytes, readHead }, { planFounder, refuseUsed, writeFounder }] = await Promise.all([
-    import('../backup/index.js'),
-    import('./founder-dir.js'),
-  ])
+  const [{ BackupReader, FoundedTables, headBytes, missingWords, readHead }, { planFounder, refuseUsed, writeFounder }] =
+    await Promise.all([import('../backup/index.js'), import('./founder-dir.js')])
   await refuseUsed(dir)
   const handle = await opened(file)
   try {
@@ -77,11 +82,23 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
     const { key } = await keyFromPassphrase(passphrase, Buffer.from(head.salt, 'base64'))
     const founder = await planFounder({ dir, name, nowMs: systemClock.wallMs(), random: systemRandom })
     const tables = new FoundedTables(head, founder)
-    const reader = new BackupReader(key, line, file)
+    const copies = new Set<string>()
+    const reader = new BackupReader(key, line, file, (part) => copies.add(part.file))
     for await (const chunk of chunksOf(handle, file, headBytes)) for (const row of reader.push(chunk)) tables.take(row)
     reader.finish()
-    const whole = tables.finish(file)
-    await writeFounder(dir, founder, whole)
+    const whole = tables.finish(file, copies)
+    // The copies may not fit into memory, so they take a second pass.
+    async function* parts(): AsyncGenerator<CopyPart> {
+      const found: CopyPart[] = []
+      const again = new BackupReader(key, line, file, (part) => found.push(part))
+      for await (const chunk of chunksOf(handle, file, headBytes)) {
+        count(again.push(chunk))
+        yield* found.splice(0)
+      }
+      again.finish()
+    }
+    await writeFounder(dir, founder, whole, copies.size === 0 ? [] : parts())
+    const missing = missingWords(whole)
     const { cluster, created, release } = head
     return {
       dir,
@@ -94,6 +111,7 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
       secrets: count(whole.secrets()),
       configs: count(whole.configs()),
       nodes: [...whole.nodes()].flatMap((node) => (node.id === founder.node.id ? [] : [node.name])).sort(),
+      ...(missing.length > 0 && { missing }),
     }
   } finally {
     await handle.close()

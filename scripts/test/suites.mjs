@@ -146,6 +146,7 @@ export const onEachEngine = [
   'system/images',
   'system/names-containers',
   'system/names-hosts',
+  'system/travel',
 ]
 
 /** These files judge times on a whole cluster, so nothing runs beside them. They run last, and may take longer than others. */

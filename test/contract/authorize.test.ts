@@ -74,7 +74,17 @@ t.test('a non-manager is only sent calls that its own key would permit', async (
   const relayed = asked.filter((verb) => verb.startsWith('control.'))
   t.same(
     asked.filter((verb) => !relayed.includes(verb)),
-    ['join.managers', 'ingress.ticket', 'agent.engine', 'agent.logs', 'agent.proxy', 'agent.task'],
+    [
+      'join.managers',
+      'ingress.ticket',
+      'bulk.read',
+      'bulk.write',
+      'agent.engine',
+      'agent.logs',
+      'agent.proxy',
+      'agent.shelf',
+      'agent.task',
+    ],
   )
   for (const verb of relayed) t.notOk(authorize('worker', verb) instanceof SkeinError, verb)
   t.equal(code('worker', 'control.secrets.create'), 'ERR_SKEIN_FORBIDDEN')

@@ -61,7 +61,7 @@ t.test('a Compose file is built, started in order, updated with a new secret, an
   writeFileSync(join(dir, 'Dockerfile'), 'FROM busybox\nCMD ["httpd", "-f", "-h", "/www"]\n')
   writeFileSync(join(dir, 'key.txt'), 'one')
   const first = await skein(dir, 'deploy --yes')
-  t.match(first, /shop_web stays on \S+, which built its image/)
+  t.match(first, /shop_web: image shop_web\S*: .* sent/)
   t.strictSame([await open(first, '/site/'), await open(first, '/key')], ['db-1\n', 'one'])
   const before = (await peer.tasks.list({})).items.map(({ id }) => id)
   t.match(await skein(dir, 'deploy --yes'), '= shop_db unchanged\n= shop_seed unchanged\n= shop_web unchanged')

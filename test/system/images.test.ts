@@ -191,19 +191,16 @@ t.test('bad input ends with its reason', async (t) => {
   t.same((await volumes.list()).items, [])
 })
 
-t.test('an image that only one engine has runs there without any registry, and a rebuild takes a deploy', async (t) => {
+t.test('a built image runs on every node without any registry, and a rebuild takes a deploy', async (t) => {
   await registry.stop()
-  t.match(await build('homemade', 'a'), { isPushed: false })
+  t.match(await build('homemade', 'a'), { isPushed: false, stored: /^sha256:/ })
   const spec = specOf('local', { image: 'homemade' }, 'cat /version /.dockerfile* 2>/dev/null')
   await services.create(spec)
   t.equal((await services.update('local', () => spec)).specVersion, 1)
   await build('homemade', 'b')
   await services.scale('local', 2)
   t.same(await printed('local', 2), ['a', 'a'])
-  t.same(
-    (await manager.tasks.list({ service: 'local' })).items.map(({ nodeName }) => nodeName),
-    ['one', 'one'],
-  )
+  t.same((await manager.tasks.list({ service: 'local' })).items.map(({ nodeName }) => nodeName).sort(), ['one', 'two'])
   await services.update('local', () => spec)
   t.same(await printed('local'), ['b'])
   await services.remove('local')

@@ -14,7 +14,8 @@ export function addBackupCommands(program: Command, act: Act): void {
     program
       .command('backup')
       .description(`write the cluster as it is now to one sealed file; ${passphrase}`)
-      .argument('<file>', 'where to; a backup that is there already stays until the new one is complete'),
+      .argument('<file>', 'where to; a backup that is there already stays until the new one is complete')
+      .option('--images', 'also hold the images that the cluster stores itself'),
   ).action(act(backup))
   program
     .command('restore')
@@ -26,12 +27,12 @@ export function addBackupCommands(program: Command, act: Act): void {
     .action(act(restore))
 }
 
-async function backup(session: Session, given: string): Promise<ExitCode> {
+async function backup(session: Session, given: string, { images }: { readonly images?: true }): Promise<ExitCode> {
   const passphrase = await passphraseOf(session)
   const file = resolve(session.world.cwd, given)
   const cluster = await session.cluster()
   const { writeBackup } = await import('../../client/backup-file.js')
-  const sizeBytes = await writeBackup(file, cluster.backup({ passphrase, signal: session.signal }))
+  const sizeBytes = await writeBackup(file, cluster.backup({ passphrase, signal: session.signal, ...(images && { images }) }))
   const words = `✔ ${file}: ${memory(sizeBytes)}. Keep the passphrase somewhere else: nothing opens the backup without it`
   session.output.value({ file, sizeBytes }, words, file)
   return exitCodes.done
@@ -57,6 +58,7 @@ function restoredText({
   secrets,
   configs,
   nodes,
+  missing = [],
 }: RestoredCluster): readonly string[] {
   const lines = [
     `✔ new cluster ${cluster} in ${dir}, from the backup of cluster ${was.cluster} made at ${was.created}`,
@@ -64,5 +66,8 @@ function restoredText({
     `start its first manager, ${name}, which says how others join: skein up --dir ${dir}`,
   ]
   if (nodes.length > 0) lines.push(`labels and availability wait for nodes that join under these names: ${nodes.join(' ')}`)
+  if (missing.length > 0)
+    lines.push('the backup did not hold these; nothing is collected until each is pushed or deployed again, or removed:')
+  for (const each of missing) lines.push(`  ${each}`)
   return lines.map(printable)
 }

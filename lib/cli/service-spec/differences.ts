@@ -18,6 +18,7 @@ const unflagged: readonly Setting[] = [
   ...Object.entries({
     'driver-options': 'task.options',
     'local-image': 'task.localImage.ids',
+    'stored-image': 'task.localImage.stored',
     completions: 'mode.job.completions',
     aliases: 'task.container.aliases',
     'stdin-open': 'task.container.openStdin',

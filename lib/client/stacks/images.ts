@@ -78,11 +78,13 @@ export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack):
     const built = await build(flow, service, { ...settings, context: files ?? context, image, ...(platform && { platform }) })
     const users = stack.services.filter(({ name, task }) => name === service || (task.image === image && !builders.has(name)))
     for (const user of users) {
-      const spec = { ...user, task: { ...user.task, image: built.image } }
+      const { image: name, stored } = built
+      const spec = { ...user, task: { ...user.task, image: name, ...(stored && { localImage: { name, ids: {}, stored } }) } }
+      const stays = !built.isPushed && stored === undefined
       // Pinned at once, because the next build may move the same tag.
-      specs.set(spec.name, await withImagePinned(flow, built.isPushed ? spec : constrained(spec, `${onNode}${built.node}`)))
+      specs.set(spec.name, await withImagePinned(flow, stays ? constrained(spec, `${onNode}${built.node}`) : spec))
       const remedy = 'to run it anywhere, name a registry in `image`'
-      if (!built.isPushed) flow.note('image', `${spec.name} stays on ${built.nodeName}, which built its image; ${remedy}`)
+      if (stays) flow.note('image', `${spec.name} stays on ${built.nodeName}, which built its image; ${remedy}`)
     }
   }
   return { ...stack, services: [...specs.values()], builds: [] }
@@ -98,7 +100,12 @@ async function build(flow: Workflow<StackEvent>, service: string, spec: BuildSpe
   const cancel = clock.after(Math.min(timeoutMs + buildGraceMs, timerMaxMs), () => late.abort())
   const signal = call.signal === undefined ? late.signal : AbortSignal.any([call.signal, late.signal])
   try {
-    return await flow.cluster.images.build(spec, { signal, onOutput: (line) => flow.emit({ type: 'build', service, line }) })
+    return await flow.cluster.images.build(spec, {
+      signal,
+      onOutput: (line) => flow.emit({ type: 'build', service, line }),
+      onProgress: (doneBytes, sizeBytes) =>
+        flow.emit({ type: 'transfer', service, what: `image ${spec.image}`, doneBytes, sizeBytes }),
+    })
   } catch (error) {
     if (!late.signal.aborted) throw error
     const words = `the image of ${service} was not built within the deadline; nothing was changed`
@@ -114,7 +121,8 @@ function withImageOf(running: ServiceSpec | undefined, spec: ServiceSpec): Servi
   const { image, localImage } = running?.task ?? {}
   if (image === undefined) return spec
   const same = { ...spec, task: { ...spec.task, image, ...(localImage && { localImage }) } }
-  const constraint = localImage && running?.placement?.constraints?.findLast((each) => each.startsWith(onNode))
+  const constraint =
+    localImage && localImage.stored === undefined && running?.placement?.constraints?.findLast((each) => each.startsWith(onNode))
   return constraint ? constrained(same, constraint) : same
 }
 

@@ -53,7 +53,7 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
   const settings = resolveDockerOptions(options)
   let driver: DockerDriver | undefined
   let isAttached = false
-  const store = new DockerStore(() => attached())
+  const store = new DockerStore(() => attached(), settings.credentialHelpers)
   // Without a peer, as in the contract suite, the driver owns its containers under a random id.
   const attached = (): DockerDriver => {
     driver ??= new DockerDriver(settings, store, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} })

@@ -68,7 +68,7 @@ export class ImageLedger {
 const listTriesMax = 8
 
 /** With containerd's store, the whole list fails if an image is removed meanwhile. */
-async function listImages(engine: Engine, signal: AbortSignal): Promise<readonly ListedImage[]> {
+export async function listImages(engine: Engine, signal: AbortSignal): Promise<readonly ListedImage[]> {
   for (let tries = 1; ; tries++) {
     try {
       return await engine.read('/images/json', { signal })

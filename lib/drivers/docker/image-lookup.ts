@@ -2,7 +2,7 @@
 
 import { lookup } from 'node:dns/promises'
 import { BlockList, isIPv6 } from 'node:net'
-import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, readImage } from '../../model/image.js'
+import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, readImage, tokenUser } from '../../model/image.js'
 import { scopedImage } from '../../model/scope.js'
 import type { EngineCalls, RegistryAnswer } from '../engine-store.js'
 import { type Engine, type EngineSetup, isPodman, statusOf } from './engine.js'
@@ -78,6 +78,7 @@ export async function accessOf(
   credentials: Credentials | undefined,
   signal: AbortSignal,
 ): Promise<RegistryAccess | undefined> {
+  if (credentials?.username === tokenUser) return undefined
   const setup = await engine.read<EngineSetup>('/info', { signal })
   const isMirrored = registry === dockerHub && Boolean(setup.RegistryConfig?.Mirrors?.length)
   const isProxied = Boolean(setup.HttpProxy || setup.HttpsProxy) && !isLoopbackRegistry(registry)

@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto'
 import { canonicalImage, readImage } from '../../model/image.js'
 import { isScopedImage } from '../../model/scope.js'
+import { isEngineName } from '../../model/stored-image.js'
 
 export interface ListedImage {
   readonly Id: string
@@ -79,7 +80,7 @@ export class KeepList {
     const names = namesOf(image)
     const listed = names.filter((name) => this.#names.has(spellingOf(name)))
     // In containerd's store the id is the digest, and the engine lists the digest under only some of the image's names.
-    if (this.#digests.has(image.Id) || listed.some((name) => name.includes('@'))) return 'digest'
+    if (this.#digests.has(image.Id) || listed.some((name) => name.includes('@') || isEngineName(name))) return 'digest'
     if (names.some((name) => isMark(name) && this.#variants.has(/variant-\w+-/.exec(name)?.[0] ?? ''))) return 'digest'
     return listed.length > 0 ? 'tag' : undefined
   }

@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline'
 import { addAbortSignal } from 'node:stream'
 import type Dockerode from 'dockerode'
 import { messageOf } from '../../base/errors.js'
-import { type Credentials, dockerHub } from '../../model/image.js'
+import { type Credentials, dockerHub, tokenUser } from '../../model/image.js'
 import { type Engine, type EngineRequest, type EngineSetup, ignoring } from './engine.js'
 import { pushingNote } from './image-marks.js'
 
@@ -66,12 +66,18 @@ export async function tagImage(engine: Engine, id: string, mark: string, signal:
 }
 
 export function authHeader(registry: string, credentials: Credentials | undefined): Record<string, string> {
-  return { 'X-Registry-Auth': encoded(credentials === undefined ? {} : { ...credentials, serveraddress: serverOf(registry) }) }
+  return {
+    'X-Registry-Auth': encoded(credentials === undefined ? {} : { ...authOf(credentials), serveraddress: serverOf(registry) }),
+  }
 }
 
 export function loginsHeader(logins: Readonly<Record<string, Credentials>>): Record<string, string> {
-  const byServer = Object.entries(logins).map(([registry, credentials]) => [serverOf(registry), credentials] as const)
+  const byServer = Object.entries(logins).map(([registry, credentials]) => [serverOf(registry), authOf(credentials)] as const)
   return { 'X-Registry-Config': encoded(Object.fromEntries(byServer)) }
+}
+
+function authOf(credentials: Credentials): object {
+  return credentials.username === tokenUser ? { identitytoken: credentials.password } : credentials
 }
 
 export function serverOf(registry: string): string {

@@ -1,14 +1,18 @@
+import { tmpdir } from 'node:os'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
-import { SkeinError } from '../../base/errors.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
 import { type LocalImage, parseImage } from '../../model/image.js'
 import { type Scoped, scopedImage, scopedOf } from '../../model/scope.js'
+import { engineNameOf } from '../../model/stored-image.js'
 import type { Assigned } from '../driver.js'
 import type { EngineStore, EngineStoreHost, HostProblem } from '../engine-store.js'
 import { Builds } from './build/builds.js'
 import { BuildCache } from './build/cache.js'
+import { askHelper, type CredentialHelpers } from './credential-helpers.js'
 import type { Engine } from './engine.js'
 import { ImageLedger } from './image-ledger.js'
+import { loadImage } from './image-load.js'
 import { accessOf, askRegistry, checkLogin, findImage, isInsecure } from './image-lookup.js'
 import { variantName } from './image-marks.js'
 import { fitOf, variantConfig, variantFor } from './image-platform.js'
@@ -16,7 +20,7 @@ import { pull } from './image-pull.js'
 import { failureOf, hasContainerdStore, inspectImage, tagImage } from './image-requests.js'
 import { inspectData } from './inspect-data.js'
 import { listSlotVolumes } from './slot-volumes.js'
-import { lendImage, pinForTenant } from './tenant-images.js'
+import { lendImage, lendTag, pinForTenant } from './tenant-images.js'
 import { listVolumes, removeVolume } from './volume-mounts.js'
 
 export interface ReadyImage {
@@ -63,13 +67,24 @@ export class DockerStore implements EngineStore {
   readonly #ledger = new ImageLedger(() => this.#host.cluster)
   readonly #builds = new Builds()
   readonly #cache = new BuildCache(() => this.#driver().dir)
+  readonly #helpers: CredentialHelpers
+  /** By name, the end of the last load of a stored image. */
+  readonly #loads = new Map<string, Promise<unknown>>()
   readonly #pulls = new Map<string, SharedPull>()
 
   readonly calls: EngineStore['calls'] = {
     findImage: async (question, signal) => findImage(this.#engine(), this.#host.cluster, question, signal),
     checkHost: async () => this.#driver().checkHost(),
     checkLogin: async (login, signal) => checkLogin(this.#engine(), login, signal),
-    askRegistry: async (question, signal) => askRegistry(this.#engine(), question, signal),
+    askRegistry: async (question, signal) => {
+      try {
+        const helped = question.isHelped && (await askHelper(this.#helpers, parseImage(question.image).registry, signal))
+        return await askRegistry(this.#engine(), { ...question, ...(helped && { credentials: helped }) }, signal)
+      } catch (error) {
+        if (signal.aborted) throw error
+        return { type: 'unreachable', why: messageOf(error) }
+      }
+    },
     isInsecure: async ({ registry }, signal) => isInsecure(this.#engine(), registry, signal),
     pruneImages: async ({ keep }, signal) => ({ isDone: await this.#ledger.prune(this.#engine(), keep, signal) }),
     startBuild: async (order) =>
@@ -79,12 +94,15 @@ export class DockerStore implements EngineStore {
           cluster: this.#host.cluster,
           ledger: this.#ledger,
           cache: this.#cache,
+          helpers: this.#helpers,
+          scratchDir: async () => (await this.#host.scratchDir?.()) ?? tmpdir(),
           withNetwork: (job, work) => this.#driver().withBuildNetwork(scopedOf(job), job.build, work),
         },
         order,
       ),
     feedBuild: async ({ build, offset, data }) => this.#builds.get(build).feed(offset, data),
     readBuild: async ({ build, from }) => this.#builds.get(build).read(from),
+    readBuilt: async ({ build, ...part }) => this.#builds.get(build).readBuilt(part),
     endBuild: ({ build }) => this.#builds.end(build),
     listVolumes: async (_params, signal) => listVolumes(this.#engine(), this.#host.cluster, signal),
     inspectData: async ({ sources }, signal) => inspectData(this.#engine(), this.#host, sources, signal),
@@ -92,7 +110,8 @@ export class DockerStore implements EngineStore {
     removeVolume: async ({ name }, signal) => removeVolume(this.#engine(), name, signal),
   }
 
-  constructor(driver: () => StoreDriver) {
+  constructor(driver: () => StoreDriver, helpers: CredentialHelpers = {}) {
+    this.#helpers = helpers
     this.#driver = driver
   }
 
@@ -101,7 +120,11 @@ export class DockerStore implements EngineStore {
   }
 
   connect(host: EngineStoreHost): void {
-    this.#host = host
+    // A helper has the rights of the node, which no other namespace than `default` may borrow.
+    const credentials: EngineStoreHost['credentials'] = async (image, signal, namespace) =>
+      (namespace === undefined ? await askHelper(this.#helpers, parseImage(image).registry, signal) : undefined) ??
+      (await host.credentials(image, signal, namespace))
+    this.#host = { ...host, credentials }
   }
 
   get host(): EngineStoreHost {
@@ -119,7 +142,14 @@ export class DockerStore implements EngineStore {
       const ready =
         localImage === undefined
           ? await this.#fetchFor(spec, engine, image, platform, `${Os}/${Arch}`, signal)
-          : await forPlatform(engine, await findLocal(engine, spec, localImage, this.#host.nodeName?.(), signal), wanted, signal)
+          : localImage.stored !== undefined
+            ? await this.#loadInTurn(engine, id, spec, { ...localImage, stored: localImage.stored }, signal)
+            : await forPlatform(
+                engine,
+                await findLocal(engine, spec, localImage, this.#host.nodeName?.(), signal),
+                wanted,
+                signal,
+              )
       this.#ledger.hold(ready.info.Id, untilCreatedMs)
       if (fitOf(ready.info, wanted) !== 'none') return ready
       const remedy = 'use an image for that platform, or set the task’s platform on a node that emulates it'
@@ -131,6 +161,33 @@ export class DockerStore implements EngineStore {
 
   close(): Promise<void> {
     return this.#builds.close()
+  }
+
+  /** A task that finds a load under way waits for it, and loads only if that one was cancelled or has failed. */
+  async #loadInTurn(
+    engine: Engine,
+    task: string,
+    owner: Scoped,
+    pin: LocalImage & { readonly stored: string },
+    signal: AbortSignal,
+  ): Promise<ReadyImage> {
+    const name = engineNameOf(owner, pin)
+    const load = async (): Promise<ReadyImage> => {
+      const { blobs, cluster } = this.#host
+      const present = await inspectImage(engine, name, signal)
+      if (present !== undefined) return { name, info: present }
+      if (blobs === undefined) throw new Error('only the driver of a peer can load an image that the cluster stores')
+      const progress = (words: string): void => this.#host.progress(pin.name, words, owner.namespace)
+      const job = { engine, blobs, task, digest: pin.stored, name, progress, signal }
+      await this.#ledger.bring(engine, name, untilCreatedMs, signal, () => loadImage(job))
+      const info = await engine.read<Dockerode.ImageInspectInfo>(`/images/${name}/json`, { signal })
+      await lendTag({ engine, cluster }, info.Id, name, signal)
+      return { name, info }
+    }
+    const turn = (this.#loads.get(name) ?? Promise.resolve()).then(load, load)
+    this.#loads.set(name, turn)
+    const forget = (): boolean => this.#loads.get(name) === turn && this.#loads.delete(name)
+    return await abortable(turn.finally(forget), signal, 'load')
   }
 
   /** A namespace that has had the image on this node needs no registry. */

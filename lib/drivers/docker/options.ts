@@ -13,6 +13,8 @@ export interface DockerDriverOptions {
   readonly allowPrivileged?: boolean
   /** IPv4 ranges from /8 to /22. Each network takes a /22. Default: 10.208.0.0/12, then 198.18.0.0/15. */
   readonly addressPools?: readonly string[]
+  /** By registry, the credential helper for pulls and pushes of the namespace `default`: `ecr-login` runs `docker-credential-ecr-login`. */
+  readonly credentialHelpers?: Readonly<Record<string, string>>
   /** A tmpfs for secrets and configs, which the engine sees at the same path. Default /dev/shm. */
   readonly secretsDir?: string
   /** The directory for logs of ended tasks. Default: inside the peer's directory, or else memory. */
@@ -42,6 +44,10 @@ const rules: Readonly<Record<keyof DockerDriverOptions, Rule>> = {
     'a list of IPv4 ranges from /8 to /22',
     (value) => Array.isArray(value) && value.length > 0 && value.every(isPool),
   ],
+  credentialHelpers: [
+    'hosts of registries, each with the name of a helper such as ecr-login',
+    (value) => typeof value === 'object' && value !== null && !Array.isArray(value) && Object.entries(value).every(isHelper),
+  ],
   secretsDir: path,
   dir: path,
   logBytesMax: wholeFrom(2 * lineBytesMax),
@@ -62,11 +68,16 @@ export function resolveDockerOptions(options: DockerDriverOptions): DockerSettin
     socket: resolve(socket.replace(/^unix:\/\//, '')),
     allowPrivileged: options.allowPrivileged ?? false,
     pools: (options.addressPools ?? defaultPools).flatMap((pool) => parseSubnet(pool) ?? []),
+    credentialHelpers: options.credentialHelpers ?? {},
     secretsDir: resolve(options.secretsDir ?? sharedMemory),
     dir: options.dir,
     logBytesMax: options.logBytesMax ?? 1024 ** 2,
     logFilesMax: options.logFilesMax ?? 2,
   }
+}
+
+function isHelper([registry, name]: readonly [string, unknown]): boolean {
+  return /^[a-z0-9][-a-z0-9.]{0,252}(?::\d{1,5})?$/i.test(registry) && typeof name === 'string' && /^\w[-\w.]{0,63}$/.test(name)
 }
 
 function isPool(text: unknown): boolean {

@@ -41,8 +41,15 @@ export async function lendImage(
   { id, name }: { readonly id: string; readonly name: string },
   signal: AbortSignal,
 ): Promise<void> {
-  for (const tag of [id, name].map((each) => scopedImage(owner, each))) {
-    await tagImage(engine, id, noteOf(cluster, 'lent', id, tag), signal)
-    await tagImage(engine, id, tag, signal)
-  }
+  for (const each of [id, name]) await lendTag({ engine, cluster }, id, scopedImage(owner, each), signal)
+}
+
+export async function lendTag(
+  { engine, cluster }: { readonly engine: Engine; readonly cluster: string },
+  id: string,
+  tag: string,
+  signal: AbortSignal,
+): Promise<void> {
+  await tagImage(engine, id, noteOf(cluster, 'lent', id, tag), signal)
+  await tagImage(engine, id, tag, signal)
 }

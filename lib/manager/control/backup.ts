@@ -1,13 +1,21 @@
 /** Makes a backup from this manager's own tables. Every manager has the full state, so the leader need not do the work. */
+
 import { setImmediate } from 'node:timers/promises'
-import { backupBytes } from '../../backup/index.js'
+import { backupWithCopies, type CopyPart } from '../../backup/index.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
+import { fetchPieces } from '../../blobs/index.js'
+import type { Bulk } from '../../contract/peers/bulk.js'
+import type { StoredBlob } from '../../model/blob.js'
 import type { PassphraseKey } from '../../security/index.js'
 import type { Sealed } from '../../store/backup-rule.js'
+import { blobUses } from '../../store/nouns/blob/queries.js'
 import type { Store } from '../../store/store.js'
+import { locate } from '../blobs/world.js'
 
 export interface BackupWorld {
+  readonly node: string
+  readonly bulk: Pick<Bulk, 'read'>
   readonly clock: Clock
   readonly store: Pick<Store, 'view' | 'rows'>
   /** How long to wait for a leader. */
@@ -25,7 +33,7 @@ export interface BackupWorld {
  */
 export async function* backup(
   world: BackupWorld,
-  key: PassphraseKey,
+  { images, ...key }: PassphraseKey & { readonly images?: true },
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array> {
   const { clock, store, leaderWaitMs, linearizable, openSecret } = world
@@ -34,10 +42,25 @@ export async function* backup(
   if (cluster === undefined)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still being founded; try again', { what: 'founding' })
   const source = { cluster, index, rows: store.rows(), nowMs: clock.wallMs(), openSecret }
-  for (const piece of backupBytes(source, key)) {
+  // A blob that is lost for good must not prevent backups. The restore names it.
+  const uses = [...blobUses(store.view())].filter(({ blob, image }) => blob.holders.length > 0 && (images || image === undefined))
+  const copies = copiesOf(world, new Set(uses.map(({ blob }) => blob)), signal ?? new AbortController().signal)
+  for await (const piece of backupWithCopies(source, key, copies)) {
     if (signal?.aborted) return
     yield piece
     // Yield to the event loop between chunks, so that a fast reader cannot starve heartbeats and elections.
     await setImmediate()
+  }
+}
+
+/** Verifies each piece, so that a backup never holds a damaged copy. */
+async function* copiesOf(world: BackupWorld, blobs: Iterable<StoredBlob>, signal: AbortSignal): AsyncGenerator<CopyPart> {
+  for (const blob of blobs) {
+    const place = async () => {
+      const view = world.store.view()
+      const now = view.blob(blob.digest, blob.namespace)
+      return locate(view, now?.file === blob.file ? (now ?? blob) : blob, world.node, world.openSecret)
+    }
+    for await (const { sealed } of fetchPieces(world, place, signal)) yield { file: blob.file ?? '', data: sealed }
   }
 }

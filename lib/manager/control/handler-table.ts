@@ -24,6 +24,7 @@ import { releaseHandlers } from './releases.js'
 import { rolloutHandlers } from './rollouts.js'
 import { routeHandlers } from './routes.js'
 import { serviceHandlers } from './services.js'
+import { storedImageHandlers } from './stored-images.js'
 import { accessTask } from './task-access.js'
 import { taskHandlers } from './tasks.js'
 import { topicHandlers } from './topics.js'
@@ -77,6 +78,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     }),
     ...blobHandlers(world, { submit, once }),
     ...imageHandlers(world, { submit, once }),
+    ...storedImageHandlers(world, { submit, once }),
     ...volumeHandlers(world, { submit, once }),
     ...namespaceHandlers(view, { submit, once }, (name) => refuseUnboundVolumes(world, name)),
     ...networkHandlers({ view, submit, once }),

@@ -3,7 +3,9 @@
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
 import type { imageVerbs } from '../../contract/images.js'
+import { blobsLevel } from '../../model/blob.js'
 import { loginIdOf, loginPlaceOf, parseImage, parseRegistry, pullingWords } from '../../model/image.js'
+import { softwareOf } from '../../model/level.js'
 import { inNamespace, type Sight, sees } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { Node } from '../../model/node.js'
@@ -14,6 +16,7 @@ import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import type { View } from '../../store/view.js'
 import { checkLogin } from '../engines/check-login.js'
 import { credentialsFor, findImagePin } from '../engines/pin-image.js'
+import { lastBuild } from '../engines/stored-pin.js'
 import { imageVolumeWarning } from '../volumes/foresee.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
@@ -45,7 +48,7 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
         await submit([{ op: 'tasks.progress', tasks, message: `${pullingWords}${image.split('@')[0]}: ${words}` }], context)
       return null
     },
-    'builds.start': async ({ node: asked, settings, registries }, { requestId, deadlineMs, namespace }) => {
+    'builds.start': async ({ node: asked, settings, registries, store: mayStore }, { requestId, deadlineMs, namespace }) => {
       const owner = scopedIn(store.view(), namespace)
       refuseClosedBuild(store.view(), namespace, settings)
       const { registry, namesRegistry, digest } = parseImage(settings.image, 'image')
@@ -58,7 +61,17 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
       })
       const node = builderOf(engines.nodes([], undefined, owner), asked)
       const build = idFrom(requestId)
-      const order = { build: scopeOf(owner) + build, settings, push, logins: Object.fromEntries(logins), ...owner }
+      const last = lastBuild(store.view(), namespace, settings.image)
+      const isStored = mayStore && !push && (softwareOf(node)?.level ?? 1) >= blobsLevel
+      const order = {
+        build: scopeOf(owner) + build,
+        settings,
+        push,
+        logins: Object.fromEntries(logins),
+        ...owner,
+        ...(isStored && { store: { ...(last && { last }) } }),
+        ...(owner.namespace === undefined && { helped: [...registries, ...(push ? [registry] : [])] }),
+      }
       await engines.ask(node.id, 'startBuild', order, deadlineMs)
       return { build, node: node.id, nodeName: node.name }
     },

@@ -87,7 +87,7 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
 function imageOf(view: View, { service, specVersion, node = '' }: TaskRecord): Pick<Task, 'image'> | undefined {
   const { image, localImage } = view.spec(service, specVersion)?.task ?? {}
   if (image === undefined) return undefined
-  const id = localImage?.ids[view.node(node)?.name ?? '']
+  const id = localImage?.stored ?? localImage?.ids[view.node(node)?.name ?? '']
   return { image: typeof id === 'string' && id !== '' ? `${image}@${id}` : image }
 }
 

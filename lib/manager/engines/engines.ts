@@ -2,6 +2,7 @@ import * as v from 'valibot'
 import { abortable } from '../../base/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { bytes, count } from '../../contract/schemas.js'
 import type { EngineCalls, EngineMethod } from '../../drivers/engine-store.js'
 import { meetsConstraints } from '../../model/constraints.js'
 import { closedSocketWords, engineDriverOf } from '../../model/driver-status.js'
@@ -25,6 +26,7 @@ export interface Answered<M extends EngineMethod> {
 
 const digest = v.pipe(v.string(), v.regex(digestForm))
 const words = v.string()
+const saved = v.object({ digest, blobs: v.array(v.object({ digest, sizeBytes: count })) })
 
 /** Workers are not trusted, and parts of their answers end up in specs. */
 const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
@@ -48,8 +50,11 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   readBuild: v.object({
     lines: v.array(words),
     next: v.number(),
-    end: v.exactOptional(v.object({ digest: v.exactOptional(digest), failure: v.exactOptional(words) })),
+    end: v.exactOptional(
+      v.object({ digest: v.exactOptional(digest), failure: v.exactOptional(words), saved: v.exactOptional(saved) }),
+    ),
   }),
+  readBuilt: bytes,
   endBuild: v.null(),
   listVolumes: v.array(
     v.object({

@@ -5,6 +5,7 @@ import type { RegistryAnswer } from '../../drivers/engine-store.js'
 import { abilitiesOf, driverOf } from '../../model/driver-abilities.js'
 import { declarationsIn } from '../../model/driver-status.js'
 import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, refusalWords } from '../../model/image.js'
+import { defaultNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
@@ -23,6 +24,7 @@ import {
   withoutDigests,
 } from './choose-pin.js'
 import { type Engines, lookUpMs } from './engines.js'
+import { storedPin } from './stored-pin.js'
 
 export type ImageWorld = Pick<ControlWorld, 'store' | 'engines' | 'openSecret' | 'clock' | 'logger'>
 
@@ -57,6 +59,8 @@ export async function findImagePin(
   // The image of a driver that declares nothing need not be in a registry.
   if (!can.images || can.isAssumed) return { spec }
   const { registry } = parseImage(image)
+  const stored = storedPin(store.view(), namespace, spec.task, engines.nodes(spec.placement?.constraints, driver))
+  if (stored !== undefined && can.store) return { spec: { ...spec, task: stored } }
   if (isPinned(spec.task)) return { spec }
   const endMs = clock.now() + deadlineMs * shareOfDeadline
   const owner = scopedIn(store.view(), namespace)
@@ -153,7 +157,12 @@ async function askRegistry(
   const credentials = credentialsFor(world, reference.registry, namespace)
   if (typeof node === 'object' && (credentials === undefined || node.role === 'manager')) {
     return await engines
-      .ask(node.id, 'askRegistry', { image, ...(credentials && { credentials }) }, withinMs)
+      .ask(
+        node.id,
+        'askRegistry',
+        { image, isHelped: namespace === defaultNamespace, ...(credentials && { credentials }) },
+        withinMs,
+      )
       .catch((error: unknown): RegistryAnswer => ({ type: 'unreachable', why: messageOf(error) }))
   }
   if (node !== 'leader' && credentials === undefined && !isLoopbackRegistry(reference.registry)) return undefined

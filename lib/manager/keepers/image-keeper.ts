@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js'
 import { type Scoped, scopedImage } from '../../model/scope.js'
+import { engineNameOf } from '../../model/stored-image.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import { releasedSpecs } from '../../store/nouns/release/queries.js'
 import type { Store } from '../../store/store.js'
@@ -20,6 +21,7 @@ function neededImages(view: View): readonly string[] {
   const keep = (owner: Scoped, spec: { readonly task: Pin } | undefined): void => {
     const { image = '', localImage } = spec?.task ?? {}
     for (const name of [image, ...Object.values(localImage?.ids ?? {})]) if (name !== '') needed.add(name)
+    if (localImage?.stored !== undefined) needed.add(engineNameOf(owner, localImage))
     if (image !== '') needed.add(scopedImage(owner, image))
   }
   for (const service of view.services()) {

@@ -40,17 +40,6 @@ export class PeerBulk implements Bulk {
     this.#world = world
   }
 
-  install(handlers: Map<string, RpcHandler>): void {
-    handlers.set('bulk.read', (value, { signal }) => {
-      const { offer, params, hops } = read(requestSchema, value)
-      return this.read(offer, params, signal, hops)
-    })
-    handlers.set('bulk.write', async (value, { signal, chunks }) => {
-      const { offer, params, hops } = read(requestSchema, value)
-      return (await this.write(offer, params, chunks, signal, hops)) ?? null
-    })
-  }
-
   offer(served: Served, ticket = randomBytes(16).toString('hex')): Offer & Disposable {
     this.#offers.set(ticket, served)
     return { ...this.#world.self(), ticket, [Symbol.dispose]: () => void this.#offers.delete(ticket) }
@@ -124,6 +113,17 @@ export class PeerBulk implements Bulk {
     const link = pool().link(node)
     return link && { link, release: () => undefined }
   }
+}
+
+export function installBulkHandlers(handlers: Map<string, RpcHandler>, bulk: PeerBulk): void {
+  handlers.set('bulk.read', (value, { signal }) => {
+    const { offer, params, hops } = read(requestSchema, value)
+    return bulk.read(offer, params, signal, hops)
+  })
+  handlers.set('bulk.write', async (value, { signal, chunks }) => {
+    const { offer, params, hops } = read(requestSchema, value)
+    return (await bulk.write(offer, params, chunks, signal, hops)) ?? null
+  })
 }
 
 function requestOf({ node, address, ticket }: Offer, params: unknown, hops: number): object {

@@ -4,6 +4,7 @@ import * as v from 'valibot'
 import type { Agent } from '../../agent/index.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
+import type { Shelf } from '../../blobs/index.js'
 import type { LogLine, LogRequest } from '../../contract/logs.js'
 import { readCredentialRequest, readJoinRequest, readKeyRequest } from '../../contract/peers/join.js'
 import type { ProxyRequest } from '../../contract/peers/proxy.js'
@@ -15,8 +16,10 @@ import { refuseOldManager } from '../../model/level.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { mustRenew } from '../../security/index.js'
 import { installSessionHandlers } from '../session/session-handlers.js'
+import { installBulkHandlers, type PeerBulk } from './bulk.js'
 import { type ControlHandlerWorld, installControlHandlers } from './control-handlers.js'
 import { read } from './read-parameters.js'
+import { shelfHandler } from './shelf-calls.js'
 import { taskHandler } from './task-access.js'
 
 export interface HandlerWorld extends ControlHandlerWorld {
@@ -29,6 +32,8 @@ export interface HandlerWorld extends ControlHandlerWorld {
   /** Handles `join.meet` from a peer that holds a founding token. */
   meet(question: unknown): Promise<unknown>
   agent(): Agent | undefined
+  readonly bulk: PeerBulk
+  shelf(): Shelf
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }
 
@@ -69,6 +74,8 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
   installSessionHandlers(handlers, { manager, pool: world.pool, clock: world.clock })
   handlers.set('agent.engine', (value, { signal }) => world.engine(value, signal))
   handlers.set('agent.proxy', (value) => world.ingress().answerLeader(value as ProxyRequest))
+  installBulkHandlers(handlers, world.bulk)
+  handlers.set('agent.shelf', shelfHandler(world.shelf))
   handlers.set('agent.task', taskHandler(world.agent))
   handlers.set('agent.logs', (value, { signal }) => {
     const { task, request } = read(agentLogsSchema, value)

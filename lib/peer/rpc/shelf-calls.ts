@@ -11,8 +11,11 @@ import { read } from './read-parameters.js'
 /** For what does not read a whole blob. A sync on a busy disk can take long. */
 const briefMs = 120_000
 
-export function serveShelf(handlers: Map<string, RpcHandler>, bulk: Bulk, shelf: Shelf): void {
-  handlers.set('agent.shelf', (value, { signal }) => shelf.answer(read(shelfRequestSchema, value), signal))
+export function shelfHandler(shelf: () => Shelf): RpcHandler {
+  return (value, { signal }) => shelf().answer(read(shelfRequestSchema, value), signal)
+}
+
+export function offerShelf(bulk: Bulk, shelf: Shelf): void {
   const readCopy = (params: unknown): AsyncIterable<Uint8Array> => {
     const { name, offset } = read(shelfReadSchema, params)
     return shelf.read(name, offset)

@@ -20,19 +20,20 @@ import { authorizeOnLink } from '../rpc/control-handlers.js'
 import { callEngine } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { installHandlers } from '../rpc/peer-handlers.js'
-import { serveShelf } from '../rpc/shelf-calls.js'
+import { offerShelf } from '../rpc/shelf-calls.js'
 import { repeatEarlyCalls } from './early-calls.js'
 import { type PeerState, started } from './peer-state.js'
 
 export function startBlobs(peer: PeerState): void {
   peer.shelf = new Shelf(peer.dir?.blobs, peer.bulk)
-  peer.bulk.install(peer.handlers)
-  serveShelf(peer.handlers, peer.bulk, peer.shelf)
+  offerShelf(peer.bulk, peer.shelf)
 }
 
 export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
   installHandlers(peer.handlers, {
     agent: () => peer.agent,
+    bulk: peer.bulk,
+    shelf: () => peer.theShelf(),
     manager: () => peer.manager,
     managers: () => peer.managerAddresses(),
     pool: () => peer.thePool(),

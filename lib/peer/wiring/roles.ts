@@ -103,15 +103,17 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   })
   peer.finder = finder
   const registered = deferred()
+  const blobs = taskBlobs({ bulk: peer.bulk, clock: peer.clock }, caller, peer.id, peer.theShelf())
+  const scratchDir = (): Promise<string> => peer.theShelf().scratchDir()
   for (const { store } of peer.options.drivers)
-    store?.connect(engineStoreHost(caller, peer.known().cluster, peer.id, () => peer.known().name))
+    store?.connect({ ...engineStoreHost(caller, peer.known().cluster, peer.id, () => peer.known().name), blobs, scratchDir })
   peer.agent = new Agent({
     node: peer.id,
     description: async () => describeNode(peer.options.drivers),
     address: () => peer.known().address,
     drivers: peer.options.drivers,
     driverDir: (name) => peer.dir && driverDirOf(peer.dir.path, name),
-    blobs: taskBlobs({ bulk: peer.bulk, clock: peer.clock }, caller, peer.id, peer.theShelf()),
+    blobs,
     storage: shared(peer.theDirectory().storage),
     clock: peer.clock,
     random: systemRandom,

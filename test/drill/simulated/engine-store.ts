@@ -46,6 +46,7 @@ export function engineStoreOf(world: World, engine: Engine, { cluster, node }: E
     startBuild: unused,
     feedBuild: unused,
     readBuild: unused,
+    readBuilt: unused,
     endBuild: unused,
   }
   return { calls, connect: () => undefined }

@@ -1,14 +1,18 @@
+import { open } from 'node:fs/promises'
 import { addAbortSignal, PassThrough } from 'node:stream'
 import { deferred } from '../../../base/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { parseImage, readImage } from '../../../model/image.js'
 import { scopedImage, scopeOf } from '../../../model/scope.js'
-import type { BuildOutput } from '../../engine-store.js'
+import { engineNameOf } from '../../../model/stored-image.js'
+import type { BuildOutput, EngineCalls, SavedBuild } from '../../engine-store.js'
+import { askHelper, type CredentialHelpers } from '../credential-helpers.js'
 import type { Engine } from '../engine.js'
 import { noteOf } from '../image-marks.js'
 import { transferFailureWords } from '../image-pull.js'
 import { authHeader, eventsOf, failureOf, inspectImage, tagImage } from '../image-requests.js'
-import { lendImage } from '../tenant-images.js'
+import { type SavedImage, saveImage } from '../image-save.js'
+import { lendImage, lendTag } from '../tenant-images.js'
 import { type BuildOrder, buildImage } from './builders.js'
 import type { BuildCache } from './cache.js'
 import { ContextFile } from './context-file.js'
@@ -17,6 +21,8 @@ import { buildForTenant, type TenantWorld, underPublicName } from './tenant-buil
 export interface BuildWorld extends TenantWorld {
   readonly engine: Engine
   readonly cache: BuildCache
+  readonly helpers: CredentialHelpers
+  scratchDir(): Promise<string>
 }
 
 /** A built image is kept this long for the deploy that follows the build. */
@@ -34,6 +40,7 @@ class Build {
   readonly #cancelled = new AbortController()
   readonly #lines: string[] = []
   readonly #stages: string[] = []
+  #saved: SavedImage | undefined
   #droppedLines = 0
   #receivedBytes = 0
   #changed = deferred()
@@ -68,16 +75,27 @@ class Build {
     return { lines, next: this.#droppedLines + this.#lines.length, ...(this.#end && { end: this.#end }) }
   }
 
+  async readBuilt({ digest, offset, length }: Omit<EngineCalls['readBuilt'][0], 'build'>): Promise<Uint8Array> {
+    const path = this.#saved?.blobs.find((blob) => blob.digest === digest)?.path
+    if (path === undefined)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the build does not hold this layer; build again', { what: 'build' })
+    const handle = await open(path)
+    const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(length), 0, length, offset).finally(() => handle.close())
+    return buffer.subarray(0, bytesRead)
+  }
+
   async cancel(): Promise<void> {
     if (this.#end === undefined) this.#cancelled.abort()
     await this.#done
+    await this.#saved?.[Symbol.asyncDispose]()
   }
 
-  async #run(world: BuildWorld, order: BuildOrder): Promise<void> {
+  async #run(world: BuildWorld, given: BuildOrder): Promise<void> {
     const { engine, cluster, ledger } = world
-    const [image, { signal }] = [scopedImage(order, order.settings.image), this.#cancelled]
+    const [image, { signal }] = [scopedImage(given, given.settings.image), this.#cancelled]
     const bring = <T>(work: () => Promise<T>) => ledger.bring(engine, image, undeployedMs, signal, work)
     try {
+      const order = await withHelpedLogins(world, given, signal)
       await bring(() => this.#build(world, order))
       const { Id = '', RepoTags, RepoDigests } = (await inspectImage(engine, image, signal)) ?? {}
       const note = noteOf(cluster, order.push ? 'pushed' : 'built', Id, image)
@@ -90,12 +108,22 @@ class Build {
             ? { digest: await bring(push) }
             : {}
       await tagImage(engine, Id, note, signal)
-      this.#end = end
+      this.#end = order.store === undefined ? end : { saved: await this.#save(world, order, Id) }
     } catch (error) {
       this.#end = { failure: failureOf(error).why }
     }
     this.#context.destroy()
     this.#wake()
+  }
+
+  /** Also gives the image the name under which this node's tasks look for it, so that they need not load it. */
+  async #save(world: BuildWorld, order: BuildOrder, id: string): Promise<SavedBuild> {
+    const [{ engine }, { signal }, last] = [world, this.#cancelled, order.store?.last]
+    const nameOf = ({ digest }: SavedBuild): string => engineNameOf(order, { name: order.settings.image, stored: digest })
+    if (last !== undefined && (await inspectImage(engine, nameOf(last), signal))?.Id === id) return last
+    this.#saved = await saveImage(engine, id, await world.scratchDir(), signal)
+    await lendTag(world, id, nameOf(this.#saved), signal)
+    return { digest: this.#saved.digest, blobs: this.#saved.blobs.map(({ digest, sizeBytes }) => ({ digest, sizeBytes })) }
   }
 
   async #handToTenant(
@@ -153,6 +181,15 @@ class Build {
     this.#changed.resolve()
     this.#changed = deferred()
   }
+}
+
+async function withHelpedLogins({ helpers }: BuildWorld, order: BuildOrder, signal: AbortSignal): Promise<BuildOrder> {
+  const logins = { ...order.logins }
+  for (const registry of new Set(order.helped)) {
+    const credentials = await askHelper(helpers, registry, signal)
+    if (credentials !== undefined) logins[registry] = credentials
+  }
+  return { ...order, logins }
 }
 
 /** A build is cancelled when its client has not called for this long. */

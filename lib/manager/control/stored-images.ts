@@ -1,0 +1,85 @@
+/** The verbs of the built-in registry. */
+import { buffer } from 'node:stream/consumers'
+import { SkeinError } from '../../base/errors.js'
+import { fetchBlob } from '../../blobs/index.js'
+import type { StoredImage, storedImageVerbs } from '../../contract/stored-images.js'
+import type { ImageTag } from '../../model/blob.js'
+import { inNamespace, namespaceOf } from '../../model/namespace.js'
+import { scopeOf } from '../../model/scope.js'
+import { imageConfigBytesMax, readImageConfig, refusePlatform, tagName } from '../../model/stored-image.js'
+import { invalid } from '../../model/validate.js'
+import { missingBlob } from '../../store/nouns/blob/ops.js'
+import { withLayers } from '../../store/nouns/blob/queries.js'
+import { scopedIn } from '../../store/nouns/namespace/queries.js'
+import type { View } from '../../store/view.js'
+import { liveHolders } from '../blobs/placement.js'
+import { locate } from '../blobs/world.js'
+import type { Handlers } from './handlers.js'
+import type { ControlWorld } from './world.js'
+import type { Writer } from './writer.js'
+
+export function storedImageHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof storedImageVerbs> {
+  const { store, engines } = world
+  return {
+    'images.fit': async ({ name, platform }) => {
+      refusePlatform(name, platform, engines.nodes())
+      return null
+    },
+    'images.store': async ({ name: given, digest, isBuilt }, context) => {
+      const { namespace, signal = world.term() } = context
+      const name = tagName(given)
+      const config = store.view().blob(digest, namespace)
+      if (config?.file === undefined) throw missingBlob(digest)
+      if (config.sizeBytes > imageConfigBytesMax) throw invalid('image', 'its configuration is too large', digest)
+      const place = async () => locate(store.view(), config, world.node, world.openSecret)
+      const facts = readImageConfig(await buffer(fetchBlob(world, place, signal)))
+      await submit([{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...facts, isBuilt }], context)
+      return shown(store.view(), { name, digest, isBuilt, updatedAtMs: world.clock.wallMs(), ...inNamespace(namespace) })
+    },
+    'images.list': async (_params, { namespace, seesAll }) => {
+      const view = store.view()
+      const tags = seesAll ? view.imageTags() : view.imageTagsIn(namespace)
+      return { items: Array.from(tags, (tag) => shown(view, tag)), version: view.version, stale: false }
+    },
+    'images.remove': ({ name: given, force }, context) =>
+      once(context, async () => {
+        const name = tagName(given)
+        const tag = store.view().imageTag(name, context.namespace)
+        const users = tag === undefined || force ? [] : usersOf(store.view(), tag)
+        if (users.length > 0) {
+          const words = `image ${name} is in use by ${users.join(', ')}; remove or update those, or force the removal of the name`
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'image in use' })
+        }
+        await submit([{ op: 'image.untag', ...inNamespace(context.namespace), name }], context)
+      }),
+    'builds.send': async ({ node, build, digest, offset, length }, { namespace, deadlineMs, signal }) => {
+      const part = { build: scopeOf(scopedIn(store.view(), namespace)) + build, digest, offset, length }
+      const data = length === 0 ? new Uint8Array() : await engines.ask(node, 'readBuilt', part, deadlineMs, signal)
+      return await world.blobKeeper().uploads.write(namespace, digest, offset, data)
+    },
+  }
+}
+
+function shown(view: View, tag: ImageTag): StoredImage {
+  const { name, digest, namespace, updatedAtMs } = tag
+  const blobs = [...new Set(withLayers(view, [digest], namespace))]
+  return {
+    name,
+    ...inNamespace(namespace),
+    digest,
+    platform: blobs[0]?.image?.platform ?? '',
+    sizeBytes: blobs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+    copies: blobs.length === 0 ? 0 : Math.min(...blobs.map((blob) => liveHolders(view, blob).length)),
+    services: usersOf(view, tag),
+    updatedAt: new Date(updatedAtMs),
+  }
+}
+
+function usersOf(view: View, tag: ImageTag): readonly string[] {
+  return [...view.servicesIn(namespaceOf(tag))].flatMap(({ spec: { name, task } }) => {
+    const pin = task.localImage
+    return pin?.stored === tag.digest && pin.name === task.image && !pin.name.includes('@') && tagName(pin.name) === tag.name
+      ? name
+      : []
+  })
+}
