@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { TaskBlobs } from '../../lib/drivers/task-blobs.js'
-import { connect, inlineDriver, type PeerOptions, type RuntimeDriver, type ServiceSpec } from '../../lib/index.js'
+import { connect, inlineDriver, type PeerOptions, type RuntimeDriver, restoreBackup, type ServiceSpec, writeBackup } from '../../lib/index.js'
 import { eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 t.setTimeout(240_000)
@@ -89,4 +89,37 @@ t.test('a blob is sent once, lies encrypted on two nodes, survives damage and lo
   await client.services.replace('app', { ...spec, labels: { used: 'again' } }, version)
   await client.services.remove('app')
   await eventually('the copies are collected', async () => [...m1.copies(), ...w2.copies()].length === 0 || undefined)
+})
+
+t.test('an upload outlives the leader, and a restore names the image that its backup lacks', async (t) => {
+  const m1 = await startNode(t, 'm1')
+  const invitation = await m1.peer.invite('manager')
+  const others = [await startNode(t, 'm2', { join: invitation }), await startNode(t, 'm3', { join: invitation })]
+  const { peer } = others[0] as typeof m1
+  await eventually('all three vote', async () => (await peer.clusterStatus()).quorum.voters === 3 || undefined)
+  const bytes = randomBytes(2_000_000)
+  let stopped: Promise<void> | undefined
+  const onProgress = (doneBytes: number): void => {
+    if (doneBytes > 0) stopped ??= m1.peer.stop()
+  }
+  const { digest } = await peer.blobs.put(bytes, { onProgress })
+  await stopped
+  await eventually('the survivors hold it', async () => others.every(({ copies }) => copies().length === 1) || undefined)
+  await peer.services.create({ ...using(digest, 'new'), mode: { replicas: 0 } })
+
+  const dir = freshDir(t)
+  async function restored(images: boolean) {
+    const [file, passphrase] = [join(dir, `${images}.backup`), 'a long passphrase']
+    await writeBackup(file, peer.backup({ passphrase, images }))
+    const { missing } = await restoreBackup(file, { dir: join(dir, String(images)), passphrase, name: 'new' })
+    return { missing, ...(await startNode(t, 'new', { dir: join(dir, String(images)) })) }
+  }
+  const whole = await restored(true)
+  t.equal(whole.missing, undefined)
+  const { id } = await whole.peer.services.scale('app', 1, { wait: true })
+  t.equal(digestOf(await whole.fetch(`${id}.1.1`, digest)), digest)
+
+  const bare = await restored(false)
+  t.strictSame([bare.missing, await bare.peer.blobs.missing([digest])], [['image app of service app'], [digest]])
+  t.match(await bare.peer.blobs.put(bytes), { sentBytes: bytes.length })
 })
