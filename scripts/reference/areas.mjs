@@ -14,7 +14,7 @@ export const areas = [
   [
     'resources',
     'Secrets, configs, networks, images and volumes',
-    'Secrets Configs Networks Endpoints Endpoint Images Registries Volumes',
+    'Secrets Configs Networks Endpoints Endpoint Images Blobs Registries Volumes',
   ],
   [
     'operation',

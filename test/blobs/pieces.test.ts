@@ -37,10 +37,17 @@ t.test('pieces open from any piece on, however the bytes are cut, and any damage
 })
 
 t.test('a stored image has one name in the registry, and one for each namespace in an engine', async (t) => {
-  t.strictSame(['web', 'docker.io/library/web:latest', 'ghcr.io/a/web:1'].map(tagName), ['web:latest', 'web:latest', 'ghcr.io/a/web:1'])
+  t.strictSame(['web', 'docker.io/library/web:latest', 'ghcr.io/a/web:1'].map(tagName), [
+    'web:latest',
+    'web:latest',
+    'ghcr.io/a/web:1',
+  ])
   const pin = { name: 'web', stored: `sha256:${'a'.repeat(64)}` }
   t.equal(engineNameOf({}, pin), engineNameOf({}, { ...pin, name: 'web:latest' }))
-  const others = [engineNameOf({ namespace: 'shop', namespaceId: 'x' }, pin), engineNameOf({}, { ...pin, stored: `sha256:${'b'.repeat(64)}` })]
+  const others = [
+    engineNameOf({ namespace: 'shop', namespaceId: 'x' }, pin),
+    engineNameOf({}, { ...pin, stored: `sha256:${'b'.repeat(64)}` }),
+  ]
   t.notOk(others.includes(engineNameOf({}, pin)))
 })
 

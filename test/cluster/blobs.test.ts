@@ -5,7 +5,15 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { TaskBlobs } from '../../lib/drivers/task-blobs.js'
-import { connect, inlineDriver, type PeerOptions, type RuntimeDriver, restoreBackup, type ServiceSpec, writeBackup } from '../../lib/index.js'
+import {
+  connect,
+  inlineDriver,
+  type PeerOptions,
+  type RuntimeDriver,
+  restoreBackup,
+  type ServiceSpec,
+  writeBackup,
+} from '../../lib/index.js'
 import { eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 t.setTimeout(240_000)

@@ -21,7 +21,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^(images\.(credentials|progress)|volumes\.admit|blobs\.locate|access\.used|audit\.report)$/, 'no key'],
   [/^(status|watch|namespaces\.(get|list))$/, keyRoles],
   [
-    /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|stacks\.history|configs\.list|tasks\.(stats|why))$/,
+    /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|stacks\.history|(configs|images)\.list|tasks\.(stats|why))$/,
     [viewer, deployer, admin],
   ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints)$/, [viewer, deployer, admin]],

@@ -2,9 +2,9 @@ import t from 'tap'
 import { compareShelf, planBlobs } from '../../lib/manager/blobs/placement.js'
 import type { StoredBlob } from '../../lib/model/blob.js'
 import type { Node } from '../../lib/model/node.js'
+import { Draft } from '../../lib/store/draft.js'
 import { blobOps } from '../../lib/store/nouns/blob/ops.js'
 import { blobKey } from '../../lib/store/nouns/blob/rows.js'
-import { Draft } from '../../lib/store/draft.js'
 import { Tables } from '../../lib/store/tables.js'
 
 const down = { state: 'down' } as const
@@ -20,7 +20,8 @@ function tablesOf(nodes: Readonly<Record<string, Partial<Node>>>, blobs: Readonl
     const key = blobKey(undefined, digest)
     const plain = { id: digest, digest, file: digest, sizeBytes: 1, sealed: new Uint8Array(), reservedUntilMs: 0, holders: [] }
     tables.write({ kind: 'blob', key, record: { ...plain, ...blob } })
-    if (!digest.startsWith('loose')) tables.write({ kind: 'imageTag', key, record: { name: digest, digest, updatedAtMs: 0, isBuilt: false } })
+    if (!digest.startsWith('loose'))
+      tables.write({ kind: 'imageTag', key, record: { name: digest, digest, updatedAtMs: 0, isBuilt: false } })
   }
   return tables
 }
@@ -45,18 +46,34 @@ t.test('a blob wants two copies on nodes with directories, where there are two',
 
 t.test('collection spares what is needed, what is being sent, and the layers of both', async (t) => {
   const image = (layer: string) => ({ image: { platform: 'linux/amd64', layers: [layer] } })
-  const tables = tablesOf({}, { x: image('loose1'), loose1: {}, loose2: { reservedUntilMs: 9, ...image('loose3') }, loose3: {}, loose4: {} })
+  const tables = tablesOf(
+    {},
+    { x: image('loose1'), loose1: {}, loose2: { reservedUntilMs: 9, ...image('loose3') }, loose3: {}, loose4: {} },
+  )
   t.match(planBlobs(tables, 5), { ops: [{ op: 'blobs.collect' }], dueAtMs: 9 })
   blobOps['blobs.collect'].apply(new Draft(tables, 1, { atMs: 5, by: 'leader' }), {})
-  t.strictSame(Array.from(tables.blobs(), ({ digest }) => digest), ['loose1', 'loose2', 'loose3', 'x'])
+  t.strictSame(
+    Array.from(tables.blobs(), ({ digest }) => digest),
+    ['loose1', 'loose2', 'loose3', 'x'],
+  )
   t.strictSame(planBlobs(tables, 5).ops, [])
 })
 
 t.test('a shelf is corrected, but nothing is collected while a restore lacks a needed blob', async (t) => {
   const blobs = { gone: { holders: ['a'] }, late: { holders: ['a'] }, found: {}, loose: { file: undefined, uploadAt: 'a' } }
-  const shelf = { listed: new Set(['found', 'loose.part', 'finishing', 'stray']), before: new Set(['gone']), busy: new Set(['finishing']) }
+  const shelf = {
+    listed: new Set(['found', 'loose.part', 'finishing', 'stray']),
+    before: new Set(['gone']),
+    busy: new Set(['finishing']),
+  }
   const { ops, garbage } = compareShelf(tablesOf({ a: {} }, blobs), 'a', shelf)
-  t.strictSame(ops.map((op) => op.op === 'blob.hold' && [op.digest, op.holds]), [['found', true], ['gone', false]])
+  t.strictSame(
+    ops.map((op) => op.op === 'blob.hold' && [op.digest, op.holds]),
+    [
+      ['found', true],
+      ['gone', false],
+    ],
+  )
   t.strictSame(garbage, ['stray'])
   const restored = tablesOf({ a: {} }, { ...blobs, missing: { isRestored: true } })
   t.strictSame([compareShelf(restored, 'a', shelf).garbage, planBlobs(restored, 1).ops], [[], []])
