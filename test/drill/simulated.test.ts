@@ -36,7 +36,7 @@ t.test('a seed tells the same story twice, and another seed tells another', asyn
 })
 
 t.test('a binding starts the waiting task, although nothing else changes', async (t) => {
-  const { story, broken } = await simulate({ seed: 242, steps: parseSteps('upgrade; restore') })
+  const { story, broken } = await simulate({ seed: 243, steps: parseSteps('upgrade; restore') })
   const after = story.slice(story.findIndex((line) => line.includes('is bound to')))
   t.equal(broken, undefined)
   t.match(
