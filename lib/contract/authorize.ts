@@ -39,7 +39,7 @@ export function authorize(role: LinkRole, method: string): Scope | SkeinError<'E
   return methods.get(method)?.scopes[role] ?? forbidden(role, method)
 }
 
-/** The refusal for an access key that lacks the role. @param what The verb, or the part of it that needs the role. */
+/** The refusal for an access key that lacks the role. @param what The verb, or the part of it that needs the role. @internal */
 export function authorizeKey(
   principal: Principal,
   verb: AnyVerb,

@@ -33,12 +33,13 @@ t.test('the trail has changes, exec and refusals that came through a follower, a
   await operator.tasks.exec('web', ['true', 'hunter2'])
   await app.kv.put('hunter2', 'x')
   await t.rejects(app.services.remove('web'), { code: 'ERR_SKEIN_FORBIDDEN' })
+  await eventually('the refusal is recorded', async () => (await trail(operator)).at(-1)?.outcome === 'refused')
   await operator.services.remove(id)
   const texts = [
     'operator at 127.0.0.1: secrets.create key in shop',
     'operator at 127.0.0.1: services.create web',
     'operator at 127.0.0.1: tasks.exec web (program true)',
-    'app at 127.0.0.1: services.remove web: refused with ERR_SKEIN_FORBIDDEN',
+    'app at 127.0.0.1: services.remove: refused with ERR_SKEIN_FORBIDDEN',
     'operator at 127.0.0.1: services.remove web',
   ]
   const entries = await trail(operator)

@@ -77,7 +77,7 @@ t.test('a flood of refusals takes few commands, and every refusal is counted', a
     refusals.add({ ...entry, by: `key ${at % 200}`, name: `s${at}`, error: 'E' }),
   )
   await added[0]
-  await clock.advance(50)
+  clock.advance(50)
   await Promise.all(added)
   refusals.stop()
   t.same(

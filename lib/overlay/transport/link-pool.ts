@@ -121,6 +121,7 @@ export class LinkPool implements AsyncDisposable {
     this.#host = {
       node: host.node,
       handlers: host.handlers,
+      onRefused: (...refusal) => host.onRefused?.(...refusal),
       ...(host.authorize && { authorize: host.authorize }),
       ...(host.refuseToAsk && { refuseToAsk: host.refuseToAsk }),
       credentials: host.credentials,

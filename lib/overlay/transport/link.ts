@@ -23,6 +23,8 @@ export interface LinkHost {
   readonly handlers: RpcHandlers
   /** Decides which role may call which method. Default: `contract/authorize`. */
   readonly authorize?: typeof authorize
+  /** Learns of each call that `authorize` refuses. */
+  onRefused?(link: Link, method: string, refusal: SkeinError): void
   /** Which calls may be sent to which roles. Default: `contract/authorize`. */
   readonly refuseToAsk?: typeof refuseToAsk
   onRaftFrame(from: string, frame: Uint8Array): void
@@ -113,7 +115,9 @@ export class Link implements RpcLink {
       handlers: host.handlers,
       authorize: (verb) => {
         const scope = (host.authorize ?? authorize)(this.identity.role, verb)
-        return scope instanceof SkeinError ? scope : this.#refuseOutdated()
+        if (!(scope instanceof SkeinError)) return this.#refuseOutdated()
+        host.onRefused?.(this, verb, scope)
+        return scope
       },
       refuseToAsk: (verb) => (host.refuseToAsk ?? refuseToAsk)(this.identity.role, verb, host.credentials.role),
       clock: options.clock,

@@ -1,13 +1,13 @@
 /** Brings the verbs that arrive on links to the gate. */
 
 import { SkeinError } from '../../base/errors.js'
-import { authorize, isControl, methodOf } from '../../contract/authorize.js'
+import { methodOf } from '../../contract/authorize.js'
 import { isStream, type StreamVerb, traitsOf, unknownOutcome, type Verb, verbNames } from '../../contract/control.js'
 import { callEnvelopeSchema, principalOf, streamEnvelopeSchema } from '../../contract/envelope.js'
 import type { Gate } from '../../manager/control/gate.js'
 import type { Manager } from '../../manager/index.js'
 import type { KeyHolder } from '../../model/access-key.js'
-import type { RpcHandler } from '../../overlay/transport/index.js'
+import type { Link, RpcHandler } from '../../overlay/transport/index.js'
 import { type Identity, outdatedClient } from '../../security/index.js'
 import { read } from './read-parameters.js'
 
@@ -22,9 +22,16 @@ export function installControlHandlers(handlers: Map<string, RpcHandler>, world:
     handlers.set(methodOf(verb), isStream(verb) ? streamHandler(verb, world) : callHandler(verb, world))
 }
 
-/** Leaves the verbs of workers, apps and access keys to the gate, which refuses the same calls, and records that in the audit trail. */
-export const authorizeOnLink: typeof authorize = (role, method) =>
-  isControl(method) && (role === 'worker' || role === 'app' || role === 'key') ? 'any' : authorize(role, method)
+/** A link refuses a verb that its role may never call, before the gate sees it. */
+export function auditRefusals(manager: () => Manager | undefined) {
+  return ({ identity, remote }: Link, method: string, refusal: SkeinError): void => {
+    const [verb, own] = [verbNames.find((each) => methodOf(each) === method), manager()]
+    // Anybody can open a link without a certificate.
+    if (verb === undefined || own === undefined || !['worker', 'app', 'key'].includes(identity.role)) return
+    const key = identity.role === 'key' ? own.keyLinks.holder(identity.key) : undefined
+    void own.control.audit.failed(verb, undefined, { principal: principalOf(identity, remote, {}, key) }, refusal)
+  }
+}
 
 function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHandler {
   const traits = traitsOf(verb)

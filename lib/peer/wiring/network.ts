@@ -16,7 +16,7 @@ import { openDatagrams } from '../membership/datagrams.js'
 import { PeerGossip } from '../membership/peer-gossip.js'
 import { PeerMembership } from '../membership/peer-membership.js'
 import { throwIfStopping } from '../parts.js'
-import { authorizeOnLink } from '../rpc/control-handlers.js'
+import { auditRefusals } from '../rpc/control-handlers.js'
 import { callEngine } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { installHandlers } from '../rpc/peer-handlers.js'
@@ -63,7 +63,7 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
     credentials: peer.ownKeys().credentials,
     admit: (identity: Identity, _process: string, version: number, remote: string) => admit(peer, identity, version, remote),
     handlers: peer.handlers,
-    authorize: authorizeOnLink,
+    onRefused: auditRefusals(() => peer.manager),
     onRaftFrame: (from: string, whole: Uint8Array) => onRaftFrame(peer, from, whole),
   }
   const options = { clock: peer.chores, random: systemRandom, ...(transport && { transport }) }
