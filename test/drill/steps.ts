@@ -32,6 +32,8 @@ export type Change =
   /** The host is activated again `seconds` after the drain has ended. */
   | { readonly kind: 'drain'; readonly host: Target; readonly seconds: number }
   | { readonly kind: 'run-job' }
+  /** A team gets a namespace beside the shop, deploys with an access key, and leaves. */
+  | { readonly kind: 'tenant' }
   /** Writes the cluster's backup and a dump of the database. */
   | { readonly kind: 'backup' }
 
@@ -77,6 +79,7 @@ const changeWords = {
   scale: { replicas: count },
   drain: { host: targets, seconds },
   'run-job': {},
+  tenant: {},
   backup: {},
 } satisfies Record<Change['kind'], Words>
 

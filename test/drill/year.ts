@@ -34,6 +34,7 @@ const changes: readonly Card<Change>[] = [
   (dice) => ({ kind: 'scale', replicas: 2 + dice.below(3) }),
   (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outage(dice) }),
   () => ({ kind: 'run-job' }),
+  () => ({ kind: 'tenant' }),
   () => ({ kind: 'backup' }),
 ]
 

@@ -1,4 +1,5 @@
 /** Plays what the operator asks of skein, and holds each exit code against what runs. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { runningOn } from '../judge/containers.js'
 import { findDifference, findStranger } from '../judge/truth.js'
@@ -9,6 +10,7 @@ import { BrokenPromise } from '../story.js'
 import { saveCluster, saveDatabase } from './backups.js'
 import type { Operator } from './operator.js'
 import type { Shop } from './shop.js'
+import { hostTenant } from './tenant.js'
 
 /** What a change needs to know of its step. */
 export interface Scene {
@@ -53,6 +55,8 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
       return drain(operator, scene.hostOf(change.host), change.seconds, scene)
     case 'run-job':
       return runJob(operator, scene)
+    case 'tenant':
+      return hostTenant(operator, scene)
     case 'backup':
       for (const save of [saveCluster, saveDatabase]) expectSuccess(await save(operator), scene)
       return undefined

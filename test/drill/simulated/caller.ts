@@ -3,6 +3,7 @@
 import { SkeinError } from '../../../lib/base/errors.js'
 import { makeId } from '../../../lib/base/ids.js'
 import { pick, type Random } from '../../../lib/base/random.js'
+import { releaseLevel } from '../../../lib/base/version.js'
 import { LinkCaller } from '../../../lib/client/connection/link-caller.js'
 import { ManagerChoice } from '../../../lib/client/connection/manager-choice.js'
 import type { ControlCaller, StreamVerb, Verb } from '../../../lib/contract/control.js'
@@ -37,11 +38,15 @@ function adapt(node: string, link: Link<Peer>): RealLink {
   const verbOf = (method: string): string => method.replace('control.', '')
   const adapted = {
     identity: { node, role: 'manager' },
+    version: releaseLevel,
     get isUp() {
       return link.isUp
     },
-    call: (method: string, { params, requestId, deadlineMs }: ControlEnvelope, o: CallOptions) =>
-      link.call(({ manager }) => manager.control.call(verbOf(method) as Verb, params as never, { requestId, deadlineMs }), o),
+    call: (method: string, { params, requestId, deadlineMs, namespace }: ControlEnvelope, o: CallOptions) =>
+      link.call(
+        ({ manager }) => manager.control.call(verbOf(method) as Verb, params as never, { requestId, deadlineMs, namespace }),
+        o,
+      ),
     stream: (method: string, { params }: ControlEnvelope, { signal }: CallOptions) =>
       link.stream(
         ({ manager }, over) => manager.control.streamWhileLed(verbOf(method) as StreamVerb, params as never, over),

@@ -9,6 +9,7 @@ import { judgeCommand } from './judge-truth.js'
 import type { Operator } from './operator.js'
 import { type Server, tagOf } from './programs.js'
 import { type Files, otherName, stackOf, type Wanted } from './shop.js'
+import { hostTenant } from './tenant.js'
 
 export async function change(operator: Operator, action: Change): Promise<void> {
   const { files, world } = operator
@@ -39,6 +40,8 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await world.judge.service.outage(() => drain(operator, action))
     case 'run-job':
       return await runJob(operator)
+    case 'tenant':
+      return await hostTenant(operator, `team${serial}`)
     case 'backup':
       return await backUp(operator)
   }

@@ -7,7 +7,7 @@ import type { Program } from './programs.js'
 import type { World } from './world.js'
 
 export interface Broken {
-  readonly promise: 'data' | 'truth' | 'service' | 'candour' | 'rest'
+  readonly promise: 'data' | 'truth' | 'service' | 'candour' | 'wall' | 'rest'
   readonly text: string
 }
 

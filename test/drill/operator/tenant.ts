@@ -1,0 +1,53 @@
+/** A team gets a namespace and an access key beside the shop. Once any fault is repaired, its wall is tried, and it leaves. */
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { BrokenPromise } from '../story.js'
+import type { Operator } from './operator.js'
+
+const teamDir = '/srv/team'
+const stack = 'services:\n  cache:\n    image: redis:7-alpine\n    command: [redis-server, --save, ""]\n'
+
+export async function hostTenant(
+  operator: Operator,
+  { isTroubled }: { readonly isTroubled: boolean },
+): Promise<() => Promise<void>> {
+  const name = `team${operator.nextEdit()}`
+  const key = await moveIn(operator, name)
+  if (key === undefined && !isTroubled) throw new BrokenPromise('truth', 'a team could not move in, and no fault explains it')
+  return async () => {
+    if (key !== undefined) await tryWall(operator, name, key)
+    if ((await operator.read('namespace', 'inspect', name)) === undefined) return
+    await operator.skein(['stack', 'rm', 'shop', '--namespace', name])
+    await operator.insist(['namespace', 'rm', name])
+  }
+}
+
+/** Resolves with the team's key, or with undefined if a command has failed. Its stack has the name of the operator's. */
+async function moveIn(operator: Operator, name: string): Promise<string | undefined> {
+  if ((await operator.skein(['namespace', 'create', name, '--quota', 'tasks=1'])).code !== 0) return undefined
+  const { code, stdout } = await operator.skein(['access', 'create', 'ci', '--role', 'deployer', '--namespace', name])
+  if (code !== 0) return undefined
+  mkdirSync(operator.desk.pathOf(teamDir), { recursive: true })
+  writeFileSync(join(operator.desk.pathOf(teamDir), 'compose.yaml'), stack)
+  const options = { env: { SKEIN_CONNECT: stdout.trim() }, cwd: teamDir }
+  const deployed = await operator.skein(['stack', 'deploy', '-c', 'compose.yaml', 'shop'], options)
+  return deployed.code === 0 ? stdout.trim() : undefined
+}
+
+async function tryWall(operator: Operator, name: string, key: string): Promise<void> {
+  const options = { env: { SKEIN_CONNECT: key } }
+  const refused = async (what: string, ...words: readonly string[]): Promise<void> => {
+    if ((await operator.skein(words, options)).code === 0) throw new BrokenPromise('wall', `the team's key could ${what}`)
+  }
+  const redis = ['task', 'exec', 'shop_cache', '--', 'redis-cli']
+  const { stdout: carts } = await operator.insist([...redis, '-h', 'cache', 'dbsize'], options)
+  if (carts.trim() !== '0') throw new BrokenPromise('wall', `the team's name "cache" leads to a Redis with ${carts.trim()} keys`)
+  await refused("read the shop's database service", 'service', 'inspect', 'shop_db')
+  await refused('exceed its quota', 'service', 'scale', 'shop_cache=2')
+  await operator.insist(['access', 'revoke', 'ci', '--namespace', name])
+  await refused('be used after its revocation', 'service', 'ls')
+  const { items = [] } = (await operator.read<{ items: { text: string }[] }>('audit', '--namespace', name)) ?? {}
+  for (const action of ['services.create', 'tasks.exec'])
+    if (!items.some(({ text }) => text.includes(`key ${name}/ci`) && text.includes(action)))
+      throw new BrokenPromise('wall', `the audit trail lacks the team's ${action}`)
+}
