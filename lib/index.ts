@@ -73,10 +73,11 @@ export type { StackChange, StackRelease } from './contract/releases.js'
 export type { ServiceVersion } from './contract/rollouts.js'
 export type { Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'
 export type { JobStatus, PastRun, Rollout, Service } from './contract/service-state.js'
-export type { ReplaceOptions, ServiceRunOptions, Services } from './contract/services.js'
+export type { ReplaceOptions, SendOptions, SendProgress, ServiceRunOptions, Services } from './contract/services.js'
 export type {
   DeployOptions,
   DeployResult,
+  PlannedFiles,
   PlanOptions,
   RemovedStack,
   RemoveStackOptions,
@@ -136,7 +137,7 @@ export type { KeyRole } from './model/access-key.js'
 export type { HealthCheck } from './model/health.js'
 export type { AcmeOptions, Route } from './model/http-route.js'
 export type { Schedule, ServiceMode } from './model/mode.js'
-export type { BindMount, Mount, TmpfsMount, VolumeMount } from './model/mount.js'
+export type { BindMount, FilesMount, Mount, TmpfsMount, VolumeMount } from './model/mount.js'
 export type { NamespaceSettings, ResourceDefaults, SettingsChange } from './model/namespace-settings.js'
 export type { Dependency, PreDeploy } from './model/order.js'
 export type { Port, ResolvedPort } from './model/port.js'

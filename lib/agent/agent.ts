@@ -6,7 +6,7 @@ import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { type Logger, silentLogger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
 import { helloReportsMax, type ManagerAddress, type SessionApi, type TaskReport } from '../contract/peers/session.js'
-import type { LogOptions, RuntimeDriver, UnitLogLine } from '../drivers/driver.js'
+import type { DriverHost, LogOptions, RuntimeDriver, UnitLogLine } from '../drivers/driver.js'
 import { DriverRegistry } from '../drivers/registry.js'
 import type { TaskBlobs } from '../drivers/task-blobs.js'
 import type { NodeDescription } from '../model/node.js'
@@ -17,6 +17,7 @@ import { taskLogs } from './logs.js'
 import { Reporter, type ReportSink } from './reporter.js'
 import { TaskAccess } from './task-access.js'
 import { TaskDb } from './task-db.js'
+import type { TaskFolders } from './task-folders.js'
 import type { TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
 import { pauseOrThrow, within } from './waits.js'
@@ -54,6 +55,9 @@ export interface AgentOptions {
   readonly witness?: TaskWitness
   /** Without it, tasks get no ports and are stopped without a drain. */
   readonly traffic?: TaskTraffic | undefined
+  /** Unpacks `task.files`. The agent closes it. */
+  readonly folders?: TaskFolders
+  readonly reportFiles?: DriverHost['reportFiles']
   /** Called whenever the leader sends the addresses of the managers. */
   readonly onManagers?: (managers: readonly ManagerAddress[]) => void
 }
@@ -116,6 +120,7 @@ export class Agent implements AsyncDisposable {
       reporter: this.#reporter,
       witness: options.witness,
       traffic: options.traffic,
+      folders: options.folders,
       clock: options.clock,
       random: options.random,
       logger: this.#logger,
@@ -162,6 +167,7 @@ export class Agent implements AsyncDisposable {
         dir: driverDir?.(driver.name),
         logger: this.#logger,
         statusChanged,
+        reportFiles: this.#options.reportFiles,
         names: this.#options.traffic?.names,
         blobs: this.#options.blobs,
       })
@@ -229,6 +235,7 @@ export class Agent implements AsyncDisposable {
         this.#logger.warn({ driver: driver.name, why: messageOf(error) }, 'could not close a driver')
       }
     }
+    await this.#options.folders?.close()
     await this.#db.close()
   }
 

@@ -2,8 +2,10 @@
  * Decides which stopping tasks of this node a task must outwait, so that its data never has two writers. The leader orders them
  * too, but it does not wait for a node that is down. When that node returns, it is told to stop and to start at once. Pure.
  */
+
 import { posix } from 'node:path'
 import type { AssignedTask } from '../contract/peers/session.js'
+import { copyPathOf, filesVolumeOf } from '../model/files.js'
 import { filledSpec } from './templates.js'
 
 /** The volumes and paths that the task writes and does not call shared. */
@@ -11,6 +13,7 @@ export function writtenData(task: AssignedTask, node: string): readonly string[]
   if (task.spec.mounts === undefined) return []
   return (filledSpec(task, node).mounts ?? []).flatMap((mount) => {
     if (mount.type === 'tmpfs' || mount.source === undefined || mount.readOnly === true || mount.shared === true) return []
+    if (mount.type === 'files') return filesVolumeOf(task.spec, copyPathOf(mount.copy ?? ''))
     return mount.type === 'bind' ? posix.resolve('/', mount.source) : mount.source
   })
 }

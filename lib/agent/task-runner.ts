@@ -48,7 +48,8 @@ export interface TaskRunnerOptions {
   readonly logger: Logger
 }
 
-export type TaskPayloads = Pick<Assigned, 'secrets' | 'configs'>
+/** `workingDir` is where the task's own files are unpacked. */
+export type TaskPayloads = Pick<Assigned, 'secrets' | 'configs'> & { readonly workingDir?: string | undefined }
 
 const { signals } = constants
 
@@ -474,7 +475,7 @@ function endOf(end: UnitEnd): UnitEnd {
 export function assignedOf(
   task: AssignedTask,
   node: string,
-  { secrets, configs }: TaskPayloads = { secrets: new Map(), configs: new Map() },
+  { secrets, configs, workingDir }: TaskPayloads = { secrets: new Map(), configs: new Map() },
 ): Assigned {
   const { id, service, serviceName, slot } = task
   const spec = withServiceVariables(withOwnPorts(filledSpec(task, node), task.ownPorts), task.serviceVariables)
@@ -483,7 +484,7 @@ export function assignedOf(
     service,
     serviceName,
     slot: String(slot),
-    spec,
+    spec: workingDir === undefined ? spec : { ...spec, workingDir },
     secrets,
     configs,
     ...(task.desired === 'ready' && { isHeld: true }),

@@ -16,6 +16,7 @@ import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { Reporter } from './reporter.js'
 import type { TaskDb, TaskRow } from './task-db.js'
+import type { TaskFolders } from './task-folders.js'
 import { assignedOf, type TaskPayloads, TaskRunner } from './task-runner.js'
 import { isStopWanted } from './task-states.js'
 import type { TaskTraffic } from './task-traffic.js'
@@ -31,6 +32,7 @@ export interface WorkerOptions {
   readonly reporter: Reporter
   readonly witness?: TaskWitness | undefined
   readonly traffic?: TaskTraffic | undefined
+  readonly folders?: TaskFolders | undefined
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -86,6 +88,9 @@ export class Worker {
     const rows = await db.load()
     const units = await this.#recover(rows)
     await this.#findKept()
+    await this.#options.folders?.open(() =>
+      Array.from(this.#runners.values(), ({ task, report }) => ({ task, hasEnded: isTerminal(report.state) })),
+    )
     // The worker was stopped meanwhile. Nothing would stop a task that started now.
     if (this.#closing) return
     const found = rows.map((row) => ({ task: row.task, report: afterRestart(row, units.get(row.task.id)) }))
@@ -151,6 +156,7 @@ export class Worker {
         logger.warn({ tasks: set.length }, 'the task table in db/ was damaged; tasks that may have started are replaced')
       await this.#remembered(db.filled())
       this.#dropKept()
+      this.#options.folders?.sweep()
     }
     const wanted = new Set(set.map(({ id }) => id))
     const unwanted = type === 'complete' ? [...this.#runners.keys()] : remove
@@ -300,10 +306,12 @@ export class Worker {
     this.#configs.keepOnly(new Set(wanted.flatMap(({ spec }) => spec.configs.map(({ id }) => id))))
   }
 
-  async #gather({ id, spec }: AssignedTask, signal: AbortSignal): Promise<TaskPayloads> {
+  async #gather(task: AssignedTask, signal: AbortSignal): Promise<TaskPayloads> {
+    const { id, spec } = task
+    const workingDir = spec.files === undefined ? undefined : await this.#options.folders?.prepare(task, signal)
     const configs = await this.#configs.gather(id, spec.configs, signal)
     // Copy the secrets last, so that the copies do not sit in memory during another wait.
-    return { configs, secrets: await this.#secrets.gather(id, spec.secrets, signal) }
+    return { workingDir, configs, secrets: await this.#secrets.gather(id, spec.secrets, signal) }
   }
 
   async #recover(rows: readonly TaskRow[]): Promise<ReadonlyMap<string, Unit>> {
@@ -379,6 +387,7 @@ export class Worker {
     // Use the current desired state, which may have changed during the write.
     this.#options.witness?.saw(this.#runners.get(report.id)?.task ?? task, report)
     if (!this.#leaving.has(report.id)) reporter.update(report)
+    if (isTerminal(report.state)) this.#options.folders?.sweep()
   }
 
   async #remove(id: string, runner: TaskRunner): Promise<void> {
@@ -389,6 +398,7 @@ export class Worker {
     this.#runners.delete(id)
     this.#fenced.delete(id)
     this.#options.witness?.gone(id)
+    this.#options.folders?.sweep()
     const again = this.#leaving.get(id)
     this.#leaving.delete(id)
     if (again === undefined || this.#closing) return

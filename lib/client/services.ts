@@ -5,9 +5,11 @@ import { retry } from '../base/retry.js'
 import type { WaitingCall } from '../contract/call.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from '../contract/call-options.js'
 import type { Service } from '../contract/service-state.js'
+import { unsentPathOf } from '../model/files.js'
 import { holdMsMax } from '../model/http-route.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { ServicePlan } from '../model/service-plan.js'
+import { blobsOver } from './blobs.js'
 import { type Calls, filterOf, followOptions, waiting } from './calls.js'
 import { converge } from './follow/converge.js'
 import { type ChangeKind, goalAfter, kindOfWrite } from './follow/goals.js'
@@ -16,15 +18,43 @@ import type { PlainCalls } from './workflow.js'
 /** Attempts that `services.update` makes when the spec is changed concurrently. */
 const updateTriesMax = 10
 
-export function servicesOver({ caller, clock, warnings, checkWait, call, done, logs }: Calls): PlainCalls['services'] {
+/** A spec that is no object is refused by the call that takes it. */
+const hasUnsent = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {}) !== undefined
+
+export function servicesOver(calls: Calls): PlainCalls['services'] {
+  const { caller, clock, warnings, checkWait, call, done, logs } = calls
+  /** A spec without files is written at once, so that calls keep their order. */
+  const writing = (spec: ServiceSpec, o: WaitingCall | undefined, write: (spec: ServiceSpec) => Promise<Service>) =>
+    hasUnsent(spec) ? services.sendFiles(spec, signalOf(o)).then(write) : write(spec)
+  /** A plan sends nothing. Its spec keeps the caller's paths, so that `apply` sends them. */
+  const planned = async (
+    given: readonly ServiceSpec[],
+    o: WaitingCall | undefined,
+    plan: (specs: readonly ServiceSpec[]) => Promise<{ readonly items: readonly ServicePlan[] }>,
+  ) => {
+    if (!(Array.isArray(given) && given.some(hasUnsent))) return (await plan(given)).items
+    const { readFilesOf, withPathsOf } = await import('./files/spec-files.js')
+    const { items } = await plan(await Promise.all(given.map(async (spec) => (await readFilesOf(spec, o?.signal)).spec)))
+    return items.map((item) => ({
+      ...item,
+      spec: withPathsOf(
+        given.find(({ name }) => name === item.name),
+        item.spec,
+      ),
+    }))
+  }
   /** Like `done`, but reads the service again after waiting. */
   const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
     const service = await done(o, act, (answer) => goalAfter(kind ?? kindOfWrite(answer), answer))
     return o?.wait === true ? await services.get(service.id, signalOf(o)) : service
   }
   const services: PlainCalls['services'] = {
-    create: (spec, o) => changed(o, () => call('services.create', { spec }, o, waiting)),
-    ensure: (spec, o) => changed(o, () => call('services.ensure', { spec }, o, waiting)),
+    create: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.create', { spec: sent }, o, waiting))),
+    ensure: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.ensure', { spec: sent }, o, waiting))),
+    async sendFiles(spec, o) {
+      refuseUnknown('services.sendFiles', o, ['onProgress'], sharedOptions)
+      return hasUnsent(spec) ? await (await import('./files/spec-files.js')).sendFilesOf(blobsOver(calls), spec, o) : spec
+    },
     get: (ref, o) => call('services.get', { ref }, o),
     list: async (filter = {}, o) => await call('services.list', { filter: filterOf('services.list', filter) }, o),
     async remove(ref, o) {
@@ -40,9 +70,11 @@ export function servicesOver({ caller, clock, warnings, checkWait, call, done, l
     },
     replace: (ref, spec, version, o) =>
       changed(o, () =>
-        call('services.replace', { ref, spec, version, ...(o?.takeFrom && { takeFrom: o.takeFrom }) }, o, {
-          own: ['wait', 'takeFrom'],
-        }),
+        writing(spec, o, (sent) =>
+          call('services.replace', { ref, spec: sent, version, ...(o?.takeFrom && { takeFrom: o.takeFrom }) }, o, {
+            own: ['wait', 'takeFrom'],
+          }),
+        ),
       ),
     scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting), 'scale'),
     restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting), 'restart'),
@@ -58,7 +90,9 @@ export function servicesOver({ caller, clock, warnings, checkWait, call, done, l
         const attempt = async (): Promise<Service> => {
           const { spec, version, id } = await services.get(ref, withoutRequestId(o))
           // Each attempt is a different write, so it gets a fresh request id.
-          return await call('services.replace', { ref: id, spec: change(spec) as ServiceSpec, version }, withoutRequestId(o))
+          return await writing(change(spec), o, (sent) =>
+            call('services.replace', { ref: id, spec: sent, version }, withoutRequestId(o)),
+          )
         }
         return await retry(attempt, (error, retries) => {
           if (retries + 1 === updateTriesMax || !isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
@@ -78,9 +112,11 @@ export function servicesOver({ caller, clock, warnings, checkWait, call, done, l
     resumeRollout: (ref, o) =>
       changed(o, () => call('rollouts.steer', { ref, action: 'resume' }, o, { ...waiting, name: 'services.resumeRollout' })),
     plan: async (spec, o) =>
-      (await call('rollouts.plan', { specs: [spec], missing: 'refuse' }, o, { name: 'services.plan' })).items[0] as ServicePlan,
-    planAll: async (specs, o) =>
-      (await call('rollouts.plan', { specs, missing: 'assume' }, o, { name: 'services.planAll' })).items,
+      (
+        await planned([spec], o, (specs) => call('rollouts.plan', { specs, missing: 'refuse' }, o, { name: 'services.plan' }))
+      )[0] as ServicePlan,
+    planAll: (given, o) =>
+      planned(given, o, (specs) => call('rollouts.plan', { specs, missing: 'assume' }, o, { name: 'services.planAll' })),
     apply: async ({ spec, version }, o) =>
       await (version === 0 ? services.create(spec, o) : services.replace(spec?.name, spec, version, o)),
     converge(ref, o = {}, ...extra) {

@@ -41,6 +41,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['task.configs', 'configs'],
   ['task.networks', 'networks'],
   ...plainTaskPaths,
+  ['task.files', 'x-skein-files'],
   ['task.workingDir', 'working_dir'],
   ['mode.replicas', 'deploy.replicas'],
   ['mode.job.completions', 'deploy.replicas'],

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import type { ContainerSettings } from '../model/container.js'
 import type { RestartPolicy } from '../model/service.js'
 import { readBuild } from './build.js'
-import { lacksDirectory, warnIfEnclosed } from './enclosure.js'
+import { lacksDirectory } from './enclosure.js'
 import { readEnvFiles } from './env-files.js'
 import { type Field, readCount, readCpus, readFlag, readMemory, readText, wrong } from './fields.js'
 import type { FileContext } from './file-context.js'
@@ -23,6 +23,7 @@ import {
   type Values,
 } from './readers.js'
 import { seccompFileOf, seccompOptionOf } from './seccomp.js'
+import { noteBind } from './sending.js'
 import { isNothing } from './source.js'
 import { readMount, readTmpfs } from './volumes.js'
 
@@ -74,9 +75,12 @@ export function containerKeys(context: FileContext) {
         findings,
       )
       if (mount?.type !== 'bind') return mount
-      warnIfEnclosed(mount.source, field, enclosure, findings)
-      return lacksDirectory(mount.source, field, enclosure, findings) ? undefined : mount
+      const isPlaced = enclosure === undefined || /^[/~]/.test(mount.source)
+      const placed = isPlaced ? mount : { ...mount, source: resolve(lines.dirOf(field.line), mount.source) }
+      if (noteBind(placed, field, context, findings)) return placed
+      return lacksDirectory(mount.source, field, enclosure, findings) ? undefined : placed
     }),
+    'x-skein-send': readFlag,
     tmpfs: oneOrListOf(readTmpfs),
     restart: readRestart,
     scale: readCount,

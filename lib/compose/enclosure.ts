@@ -31,14 +31,6 @@ export function lacksDirectory(path: string, at: Place, enclosure: Enclosure | u
   return true
 }
 
-/** A bind mount shows the node's path, so a file that came with the text would not reach the container. */
-export function warnIfEnclosed(source: string, at: Place, enclosure: Enclosure | undefined, findings: Findings): void {
-  if (enclosure === undefined || !source.startsWith(`${enclosure.root}${sep}`)) return
-  findings.budget.spend(enclosure.files.size, at)
-  if ([...enclosure.files.keys()].some((path) => path === source || path.startsWith(`${source}${sep}`)))
-    warn(at, `${source} is mounted from the node, not from \`files\`; to send a file to the task, use \`configs\``, findings)
-}
-
 /** Gives a build its files and its Dockerfile, so that it needs no disk. Without a Dockerfile, a named image is pulled instead. */
 export function enclosedBuild(
   build: StackBuild,

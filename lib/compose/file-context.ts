@@ -9,6 +9,8 @@ import type { StackVolumes } from './volumes.js'
 /** The file's top-level definitions, and the means to resolve variables and paths. */
 export interface FileContext extends Omit<Reading, 'findings'> {
   readonly stack: string
+  /** The directory of the first file. */
+  readonly dir: string
   /** The directory that `~` stands for. */
   readonly home: string | undefined
   /** Set for a stack that is given as text. */

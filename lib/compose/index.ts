@@ -15,7 +15,7 @@ export { type Environment, type Interpolation, interpolate } from './interpolate
 export { type LoadStackOptions, loadStack } from './load.js'
 export { loadEnvFile } from './load-env-file.js'
 export { type LoadStackTextOptions, loadStackText } from './load-text.js'
-export type { Stack, StackConfig } from './loaded-stack.js'
+export type { Stack, StackConfig, StackPath } from './loaded-stack.js'
 export { parseMemoryBytes } from './memory.js'
 export { nearest } from './nearest.js'
 export type { StackNetwork } from './networks.js'

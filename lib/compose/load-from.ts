@@ -65,7 +65,10 @@ export async function loadFrom(files: readonly string[], supply: Supply): Promis
       const why = `the secrets and configs hold more than ${payloadsBytesMax / 2 ** 20} MiB in all; split the stack`
       if (totalBytes > payloadsBytesMax) parsed.findings.problems.push({ path: desired.at.path, line: desired.at.line, why })
     }
-  const stack = { ...accepted(parsed), ...payloads }
+  const { paths } = parsed
+  const ofSecrets = parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? [] : from.path))
+  const withheld = [...files.map((file) => resolve(supply.cwd, file)), ...ofSecrets]
+  const stack = { ...accepted(parsed), ...payloads, ...(paths && { paths, withheld }) }
   origins.set(stack.warnings, originFrom(parsed))
   return stack
 }

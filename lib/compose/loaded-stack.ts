@@ -13,6 +13,22 @@ export interface StackConfig {
   readonly data: Uint8Array
 }
 
+/** A path of the deploying machine that may travel to the nodes. */
+export interface StackPath {
+  /** The service's name in the cluster. */
+  readonly service: string
+  /** The absolute path. */
+  readonly path: string
+  /** The path relative to the stack's directory. */
+  readonly name: string
+  /** The target of the mount. Absent for `x-skein-files`. */
+  readonly target?: string
+  /** The value of `x-skein-send`. */
+  readonly send?: boolean
+  /** Set in a stack that is given as text, whose paths are never read: the file, the files of the directory, or null for none. */
+  readonly files?: Uint8Array | Readonly<Record<string, Uint8Array>> | null
+}
+
 /** A stack file, read and checked: every spec in it would be accepted by a cluster. */
 export interface Stack {
   /** The stack's name. */
@@ -23,6 +39,10 @@ export interface Stack {
   readonly services: readonly ServiceSpec[]
   /** The images to build before the services are written. */
   readonly builds: readonly StackBuild[]
+  /** The paths that a deploy may send. Until then, `services` mounts them from the node. */
+  readonly paths?: readonly StackPath[]
+  /** The stack's own files and those of its secrets. `x-skein-files` does not send them. */
+  readonly withheld?: readonly string[]
   /** The secrets that the stack defines, without external ones. */
   readonly secrets: readonly StackConfig[]
   /** The configs that the stack defines, without external ones. */

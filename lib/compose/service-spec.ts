@@ -31,6 +31,8 @@ export function specOf(service: FileService & Relations, context: FileContext, f
     ...defined({
       driver: given['x-skein-driver'],
       env: given.environment,
+      // No spec of a stack that is given as text may name a folder that a client would read.
+      files: context.enclosure === undefined ? given['x-skein-files'] : undefined,
       workingDir: given.working_dir,
       secrets: given.secrets,
       configs: given.configs,

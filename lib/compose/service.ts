@@ -18,7 +18,7 @@ import { readHealth } from './health.js'
 import type { Environment } from './interpolate.js'
 import { knownServiceKeys, processRemedies } from './keys.js'
 import { networkUsesOf } from './networks.js'
-import { type Findings, report } from './notes.js'
+import { type Findings, refuse, report } from './notes.js'
 import { usesOf } from './payloads.js'
 import { readPorts, readProcessPorts } from './ports.js'
 import { defined, mapOf, type Reader, readLabels, type Values } from './readers.js'
@@ -133,6 +133,11 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     ...plainTaskReaders,
     deploy: deployReader(driver),
     'x-skein-driver': readText,
+    'x-skein-files': (field, findings) => {
+      if (driver.runsContainer) return refuse(field, 'applies only to processes; mount the folder under `volumes`', findings)
+      const path = readText(field, findings)
+      return path === undefined ? undefined : resolve(lines.dirOf(field.line), path)
+    },
     'x-skein-routes': routesReader(secrets),
     'x-skein-drain': readDuration,
     'x-skein-pre-deploy': readPreDeploy,

@@ -10,12 +10,14 @@ import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
 import type { FileContext } from './file-context.js'
 import { knownTopLevelKeys } from './keys.js'
 import { LineBook } from './line-book.js'
+import type { StackPath } from './loaded-stack.js'
 import { readStackNetworks, type StackNetwork, stackDefaultNetwork } from './networks.js'
 import { type Findings, noFindings, pathTo, refuse } from './notes.js'
 import { type DesiredPayload, readStackPayloads } from './payloads.js'
 import { fieldAt } from './readers.js'
 import type { Reading } from './reading.js'
 import { withRelations } from './relations.js'
+import { pathsOf } from './sending.js'
 import { driverChooser, readService, type ServiceContext, serviceName } from './service.js'
 import { specOf } from './service-spec.js'
 import { entryOf, isNothing } from './source.js'
@@ -30,6 +32,7 @@ export interface ParsedStack {
   readonly source: SourceMap | undefined
   readonly services: readonly ServiceSpec[]
   readonly builds: readonly StackBuild[]
+  readonly paths?: readonly StackPath[]
   readonly secrets: readonly DesiredPayload[]
   readonly configs: readonly DesiredPayload[]
   readonly networks: readonly StackNetwork[]
@@ -52,7 +55,9 @@ export interface ParsedStack {
 export function parseStack(
   text: string,
   { stack, dir, env }: ServiceContext,
-): Omit<ParsedStack, 'name' | 'source' | 'leftOut' | 'lines' | 'findings'> & { readonly findings: Omit<Findings, 'budget'> } {
+): Omit<ParsedStack, 'name' | 'source' | 'paths' | 'leftOut' | 'lines' | 'findings'> & {
+  readonly findings: Omit<Findings, 'budget'>
+} {
   const contents = new Contents()
   const { services, builds, secrets, configs, networks, findings } = readStack([{ file: '', text }], {
     stack,
@@ -98,7 +103,7 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
   const stack = given.stack ?? defaultName(source, given, findings)
   let parsed: ParsedStack = { ...unread, name: stack, source }
   if (source === undefined) return parsed
-  const base = { stack, home, enclosure, variables, contents, lines }
+  const base = { stack, dir, home, enclosure, variables, contents, lines }
   const secrets = readStackPayloads(source, 'secret', base, findings)
   const configs = readStackPayloads(source, 'config', base, findings)
   const networks = readStackNetworks(source, stack, findings)
@@ -190,7 +195,11 @@ function noteName(name: string | undefined, { path, line }: Field, stack: string
   findings.warnings.push({ path, line, why: `the stack is deployed as ${stack}; this name is not used` })
 }
 
-function readServices(field: Field, context: FileContext, findings: Findings): Pick<ParsedStack, 'services' | 'builds'> {
+function readServices(
+  field: Field,
+  context: FileContext,
+  findings: Findings,
+): Pick<ParsedStack, 'services' | 'builds' | 'paths'> {
   if (field.source.kind !== 'map') return wrong(field, 'a map of services', findings) ?? { services: [], builds: [] }
   const { entries } = field.source
   const driverOf = driverChooser(
@@ -202,12 +211,14 @@ function readServices(field: Field, context: FileContext, findings: Findings): P
     return { ...readService(key, { path: pathTo(field.path, key), line, source }, driverOf(source), context, own), own }
   })
   const names = new Set<string>()
+  const paths: StackPath[] = []
   const services = withRelations(read, findings).map((service) => {
     const { own, name } = service
     const spec = specOf(service, context, own)
     checkSpec(spec, service.field, own, [...own.problems])
     if (names.has(name)) refuse(service.field, `another service is called ${name} in the cluster; rename one of them`, own)
     names.add(name)
+    paths.push(...pathsOf(service, spec.task.mounts ?? [], context, own))
     for (const problem of own.problems) findings.problems.push(problem)
     return spec
   })
@@ -218,5 +229,5 @@ function readServices(field: Field, context: FileContext, findings: Findings): P
       ? planned
       : (enclosedBuild(planned, fieldAt(at, 'build'), context.enclosure, findings) ?? [])
   })
-  return { services, builds }
+  return { services, builds, ...(paths.length > 0 && { paths }) }
 }

@@ -71,6 +71,7 @@ const readMountKeys = mapOf(
     target: readText,
     read_only: readFlag,
     'x-skein-shared': readFlag,
+    'x-skein-send': () => undefined, // see `noteBind`
     bind: mapOf({ propagation: choiceOf(...propagations), create_host_path: readFlag }, knownBindKeys),
     volume: mapOf({
       nocopy: readFlag,

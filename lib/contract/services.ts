@@ -30,6 +30,22 @@ export interface ServiceRunOptions extends Call {
   readonly env?: Readonly<Record<string, string>> | undefined
 }
 
+export interface SendProgress {
+  /** The path that is being sent. */
+  readonly what: string
+  /** The bytes that have arrived. */
+  readonly doneBytes: number
+  /** The size of its archive. */
+  readonly sizeBytes: number
+}
+
+export interface SendOptions {
+  /** Ends the upload. A later call goes on where it stopped. */
+  readonly signal?: AbortSignal | undefined
+  /** Receives the progress of each upload. */
+  readonly onProgress?: ((event: SendProgress) => void) | undefined
+}
+
 export interface Services extends ServiceRollouts {
   /**
    * Creates a service. Resolves once it is recorded, or with `wait: true` once its tasks run.
@@ -48,6 +64,15 @@ export interface Services extends ServiceRollouts {
    * await cluster.services.ensure({ name: 'cache', task: { image: 'redis:7' } }, { wait: true })
    */
   ensure(spec: ServiceSpec, o?: WaitingCall): Promise<Service>
+  /**
+   * Uploads what `task.files` and the mounts of type `files` name on this machine, and returns the spec with their digests. Every
+   * call that writes a spec does so by itself, outside its deadline. Call this first to show the progress.
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC (a missing folder, a link that leads outside it), ERR_SKEIN_STORAGE
+   * @example
+   * const spec = { name: 'api', task: { files: './api', command: ['node', 'server.mjs'] } }
+   * await cluster.services.create(await cluster.services.sendFiles(spec, { onProgress: (event) => console.log(event.doneBytes) }))
+   */
+  sendFiles(spec: ServiceSpec, o?: SendOptions): Promise<ServiceSpec>
   /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   get(ref: string, o?: Call): Promise<Service>
   /** Lists the services by name. */

@@ -106,13 +106,13 @@ export interface StackFromText {
   readonly text: string | readonly string[]
   /** Variables for `${NAME}`, which win over a `.env` in `files`. A variable that has neither a value nor a default is refused. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined
-  /** The files that the text refers to, by their paths: `.env`, env files, secrets, includes, and the sources of builds. */
+  /** The files that the text refers to, by their paths: `.env`, env files, secrets, includes, mounts, and the sources of builds. */
   readonly files?: Readonly<Record<string, string | Uint8Array>> | undefined
   /** Also deploys the services of these profiles. */
   readonly profiles?: readonly string[] | undefined
   /**
    * An absolute directory on the nodes, at which relative bind mounts and the `working_dir` of a process start. Without it they
-   * are refused. Nothing is read from it.
+   * are refused, unless the mounted path is among `files`. Nothing is read from it.
    */
   readonly dir?: string | undefined
 }
@@ -173,8 +173,26 @@ export interface StackDiff extends StackNotes {
   readonly remove: readonly Service[]
   /** The images to build. Whether such a service changes is known only after its build. */
   readonly builds: readonly { readonly service: string; readonly context: string }[]
+  /** The files and folders that travel with the deploy, and those that exist beside the stack file but stay. */
+  readonly files: readonly PlannedFiles[]
   /** The networks, secrets and configs to create, and those whose labels change. */
   readonly definitions: readonly StackChange[]
+}
+
+/** What a deploy does with one file or folder. */
+export interface PlannedFiles {
+  /** The path relative to the stack file, such as `./nginx.conf`. */
+  readonly path: string
+  /** The services that use it. */
+  readonly services: readonly string[]
+  /** `none`: the services have this version already. `stay`: each node mounts its own path. */
+  readonly action: 'send' | 'none' | 'stay'
+  /** The size of all its files. Absent if the path stays. */
+  readonly sizeBytes?: number
+  /** The number of its files and links. Absent if the path stays. */
+  readonly count?: number
+  /** Why the path stays. */
+  readonly why?: string
 }
 
 export interface StackPlan extends StackDiff {

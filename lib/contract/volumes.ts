@@ -2,6 +2,7 @@
 
 import * as v from 'valibot'
 import type { Admission } from '../drivers/engine-store.js'
+import { reportedPathsMax } from '../model/files.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
@@ -65,6 +66,13 @@ export interface Volumes {
 /** A path, with the name of a service and a slot. */
 const name = v.pipe(v.string(), v.nonEmpty('expected at least one character'), v.maxLength(4_400))
 
+const changed = { paths: v.pipe(v.array(v.string()), v.maxLength(reportedPathsMax), v.readonly()), count: v.number() }
+const filesReport = v.variant('type', [
+  v.strictObject({ type: v.literal('kept'), source: v.string(), ...changed }),
+  v.strictObject({ type: v.literal('left'), dir: v.string(), ...changed }),
+  v.strictObject({ type: v.literal('unchanged'), copy: v.string() }),
+])
+
 /** @internal */
 export const volumeVerbs = {
   'volumes.list': verb({
@@ -109,6 +117,16 @@ export const volumeVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'deployer',
+    level: 5,
+  }),
+  /** Called by the node `ref` about the sent files of one of its tasks. */
+  'files.report': verb({
+    params: v.strictObject({ ref: shortText, task: shortText, report: filesReport }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'agents',
+    keyRole: 'none',
+    audit: 'refusals',
     level: 5,
   }),
   /** Called by the node `ref` before it creates the container of one of its tasks. */

@@ -57,6 +57,7 @@ export interface Remark {
   readonly type: 'note' | 'warning'
   /** The subject, by which a program can sort remarks. */
   readonly about:
+    | 'files'
     | 'image'
     | 'names'
     | 'placement'

@@ -1,5 +1,6 @@
 import type { Logger } from '../base/logger.js'
 import type { DriverAbility } from '../model/driver-abilities.js'
+import type { FilesReport } from '../model/files.js'
 import type { HealthCheck } from '../model/health.js'
 import type { DriverStatus } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
@@ -49,6 +50,8 @@ export interface DriverHost {
   readonly names?: ContainerNames | undefined
   /** The files and layers that the specs of this node's tasks name. */
   readonly blobs?: TaskBlobs | undefined
+  /** Tells the leader what became of a task's sent files. Never rejects. */
+  readonly reportFiles?: ((task: string, report: FilesReport) => Promise<void>) | undefined
   /** Reports that `status` now returns something else. */
   statusChanged(): void
 }

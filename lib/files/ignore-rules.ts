@@ -13,12 +13,12 @@ export class IgnoreRules {
   readonly #rules: readonly Rule[]
 
   /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-  constructor(file: string) {
+  constructor(file: string, name = '.dockerignore') {
     this.#rules = file
       .split('\n')
       .map((line) => line.trim())
       .filter((line) => line !== '' && !line.startsWith('#'))
-      .map(ruleOf)
+      .map((line) => ruleOf(line, name))
   }
 
   /** The last rule that matches the path or one of its directories decides. */
@@ -35,7 +35,7 @@ export class IgnoreRules {
 
 const wildcards: Readonly<Record<string, string>> = { '**/': '(?:.*/)?', '**': '.*', '*': '[^/]*', '?': '[^/]' }
 
-function ruleOf(line: string): Rule {
+function ruleOf(line: string, name: string): Rule {
   const isException = line.startsWith('!')
   const pattern = posix.normalize(line.slice(isException ? 1 : 0).trim()).replace(/^\/|\/$/g, '')
   const source = pattern.replace(/\*\*\/?|[*?]|\\.|\[[^\]]+\]|[.+^$(){}|]/g, (token) => {
@@ -45,6 +45,6 @@ function ruleOf(line: string): Rule {
   try {
     return { isException, prefix: pattern.replace(/[*?[\\].*/, ''), form: new RegExp(`^${source}(?:/|$)`, 's') }
   } catch {
-    throw invalid('.dockerignore', `${JSON.stringify(line)} is not a valid pattern`, line)
+    throw invalid(name, `${JSON.stringify(line)} is not a valid pattern`, line)
   }
 }

@@ -52,8 +52,12 @@ export interface ImageTag extends InNamespace {
 }
 
 /** The blobs that a task names. An image stands for its layers too. */
-export function blobsOfTask(task: Pick<TaskTemplate, 'localImage'>): readonly string[] {
-  return [task.localImage?.stored ?? []].flat()
+export function blobsOfTask(task: Pick<TaskTemplate, 'localImage' | 'files' | 'mounts'>): readonly string[] {
+  return [...[task.localImage?.stored ?? []].flat(), ...digestsOfFiles(task)]
+}
+
+export function digestsOfFiles({ files, mounts = [] }: Pick<TaskTemplate, 'files' | 'mounts'>): readonly string[] {
+  return [files, ...mounts.map((mount) => (mount.type === 'files' ? mount.digest : undefined))].flatMap((each) => each ?? [])
 }
 
 /** As people see a digest. */

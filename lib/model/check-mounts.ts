@@ -10,7 +10,12 @@ import { mountFields } from './spec-fields.js'
 import { replaceTemplates, unknownTemplates } from './task-templates.js'
 import { check, invalid } from './validate.js'
 
-const schemas = { volume: schemaOf(mountFields.volume), bind: schemaOf(mountFields.bind), tmpfs: schemaOf(mountFields.tmpfs) }
+const schemas = {
+  files: schemaOf(mountFields.files),
+  volume: schemaOf(mountFields.volume),
+  bind: schemaOf(mountFields.bind),
+  tmpfs: schemaOf(mountFields.tmpfs),
+}
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkMounts(task: TaskTemplate): void {
@@ -40,7 +45,7 @@ export function checkScopedMounts({ namespace, mounts = [] }: Scoped & Pick<Task
 }
 
 function checkSource(mount: Mount, where: string): void {
-  if (mount.type === 'tmpfs' || mount.source === undefined) return
+  if (mount.type === 'tmpfs' || mount.type === 'files' || mount.source === undefined) return
   const { source } = mount
   refuseUnknownTemplate(source, where)
   if (mount.type === 'volume' && !volumeNameForm.test(replaceTemplates(source, 'xx')))

@@ -1,4 +1,5 @@
 /** Moves published ports and routes from one service to another. The store gives each to only one service. Pure. */
+import { copyPathOf } from './files.js'
 import { claimsOfTask, collide, type PortClaim, type ResolvedPort } from './port.js'
 import { ingressClaims } from './resolve-ports.js'
 import { resolveServiceSpec } from './resolve-service.js'
@@ -24,6 +25,7 @@ export function claimsOf(spec: ServiceSpec, ports?: readonly ResolvedPort[]): Cl
     published: ingressClaims(ports === undefined ? resolved : { ports }),
     bound: claimsOfTask(resolved.task),
     volumes: (resolved.task.mounts ?? []).flatMap((mount) => {
+      if (mount.type === 'files') return mount.readOnly || mount.copy === undefined ? [] : copyPathOf(mount.copy)
       const holdsData = mount.type === 'volume' || (mount.type === 'bind' && mount.createSource)
       return (holdsData && !mount.readOnly && mount.source) || []
     }),

@@ -1,6 +1,6 @@
 /** Storage that a container sees at a path. `source` and `target` may hold templates such as `{{.Task.Slot}}`. */
 
-export type Mount = VolumeMount | BindMount | TmpfsMount
+export type Mount = VolumeMount | BindMount | TmpfsMount | FilesMount
 
 export interface VolumeMount {
   /** A volume of the engine, which outlives the task if it has a name. */
@@ -40,6 +40,25 @@ export interface BindMount {
   readonly shared?: boolean
   /** Whether later mounts below the path pass between node and container. Default: that of the engine. */
   readonly propagation?: 'private' | 'rprivate' | 'shared' | 'rshared' | 'slave' | 'rslave'
+}
+
+export interface FilesMount {
+  /** A file or directory that is sent to every node that runs the task. See docs/guides/files.md. */
+  readonly type: 'files'
+  /** A path on the caller's machine. Once `digest` or `copy` is set, it only names the files in messages. */
+  readonly source: string
+  /** The absolute path in the container. */
+  readonly target: string
+  /** The container cannot write to the mount. Default false: it writes to a copy, which binds the slot to its node. */
+  readonly readOnly?: boolean
+  /** The version of the files. The client sets it when it sends them. Without it, the copy is mounted as it is. */
+  readonly digest?: string
+  /** Names the copy that tasks write. Mounts with the same name share one copy on each node. The client sets it. */
+  readonly copy?: string
+  /** Mounts only this path inside the copy. */
+  readonly subpath?: string
+  /** Any node's copy will do, so the task is bound to no node. */
+  readonly shared?: boolean
 }
 
 export interface TmpfsMount {

@@ -1,6 +1,7 @@
 /** Validates a user's service spec and fills in its defaults. */
 
 import { checkContainerTask } from './check-container.js'
+import { checkFiles } from './check-files.js'
 import { checkHealth } from './check-health.js'
 import { checkMounts, checkScopedMounts } from './check-mounts.js'
 import { checkOrder } from './check-order.js'
@@ -78,6 +79,7 @@ function checkSpec(value: unknown): ServiceSpec {
   checkSecretTargets(spec)
   checkContainerTask(spec.task)
   checkMounts(spec.task)
+  checkFiles(spec.task)
   return spec
 }
 

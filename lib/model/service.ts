@@ -36,7 +36,12 @@ export interface TaskTemplate {
   readonly env?: Readonly<Record<string, string>>
   /** The input of a job, given to its tasks as `SKEIN_PAYLOAD`. Unlike in `env`, templates are not filled in. */
   readonly payload?: string
-  /** The absolute working directory on the task's node. */
+  /**
+   * A folder on the caller's machine, which is sent to the task's node. The process starts in it. `.skeinignore` in the folder
+   * lists what stays behind. A stored spec has the digest of the folder instead. See docs/guides/files.md.
+   */
+  readonly files?: string
+  /** The absolute working directory on the task's node. With `files`, a directory inside that folder. */
   readonly workingDir?: string
   /** Signal that asks the task to stop. Default: the image's STOPSIGNAL, or else 'SIGTERM'. */
   readonly stopSignal?: string

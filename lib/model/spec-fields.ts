@@ -8,10 +8,11 @@
 import { blobDigestForm, blobDigestWords } from './blob.js'
 import type { ContainerSettings } from './container.js'
 import { defaultTimezone } from './cron.js'
+import { copyForm } from './files.js'
 import { defaultRetries, type HealthCheck } from './health.js'
 import { hostForm, pathForm, type Route } from './http-route.js'
 import { replicasMax } from './mode.js'
-import { type BindMount, type Mount, type TmpfsMount, type VolumeMount, volumeWords } from './mount.js'
+import { type BindMount, type FilesMount, type Mount, type TmpfsMount, type VolumeMount, volumeWords } from './mount.js'
 import { networkNamesSchema } from './network.js'
 import { type Dependency, defaultDependency, dependencyConditions, type PreDeploy } from './order.js'
 import { type FileAccess, payloadNameSchema } from './payload.js'
@@ -172,8 +173,20 @@ const tmpfs = {
   options: { level: 5, change: 'replace', tenant: rules.tmpfsOptions, schema: tmpfsOptions },
 } as const satisfies Table<TmpfsMount>
 
+const localPath = text(/^[^\0]{1,4096}$/, 'a path on this machine')
+
+const files = {
+  ...anyMount,
+  source: { level: 3, change: 'replace', tenant: true, isRequired: true, schema: localPath },
+  digest: { level: 5, change: 'replace', tenant: true, schema: text(blobDigestForm, blobDigestWords) },
+  copy: { level: 5, change: 'replace', tenant: true, schema: text(copyForm, 'a name such as shop/data') },
+  // A task can put a link there, which the engine would follow on the host.
+  subpath: { level: 5, change: 'replace', tenant: 'host-paths', schema: text(/^[^\0:]{1,4096}$/, 'a path without a colon') },
+  shared: { level: 5, change: 'replace', tenant: true, schema: flag() },
+} as const satisfies Table<FilesMount>
+
 /** The rows of each type of mount. */
-export const mountFields: Readonly<Record<Mount['type'], Fields>> = { volume, bind, tmpfs }
+export const mountFields: Readonly<Record<Mount['type'], Fields>> = { volume, bind, tmpfs, files }
 
 const http = {
   path: {
@@ -240,8 +253,8 @@ const task = {
     change: 'replace',
     tenant: true,
     // `checkMounts` checks each mount by the rows of its type.
-    schema: listOf(openObject({ type: oneOf(['volume', 'bind', 'tmpfs']) }), 128, 'mounts'),
-    fields: { ...bind, ...volume, ...tmpfs },
+    schema: listOf(openObject({ type: oneOf(['volume', 'bind', 'tmpfs', 'files']) }), 128, 'mounts'),
+    fields: { ...files, ...bind, ...volume, ...tmpfs },
   },
   container: { level: 3, change: 'replace', tenant: true, fields: container },
   command: { level: 1, change: 'replace', tenant: true, schema: commandWords, default: [] },
@@ -253,7 +266,9 @@ const task = {
     tenant: true,
     schema: text(/^[^\0]{0,65536}$/, 'text without NUL, of at most 65536 characters'),
   },
-  workingDir: { level: 1, change: 'replace', tenant: true, schema: text(/^(?:\/|[A-Za-z]:[\\/])[^\0]*$/, 'an absolute path') },
+  files: { level: 5, change: 'replace', tenant: true, schema: localPath },
+  // `checkFiles` checks where it may lead.
+  workingDir: { level: 1, change: 'replace', tenant: true, schema: text(/^[^\0]+$/, 'an absolute path') },
   stopSignal: { level: 1, change: 'replace', tenant: true, schema: signal, default: 'SIGTERM' },
   stopGraceMs: { level: 1, change: 'replace', tenant: true, schema: milliseconds, default: 10_000 },
   selfFenceAfterMs: { level: 1, change: 'replace', tenant: true, schema: selfFence },

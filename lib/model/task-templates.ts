@@ -102,6 +102,7 @@ function withScopedVolumes(task: TaskSpec): TaskSpec {
 function fillMount(mount: Mount, fill: (text: string) => string): Mount {
   const target = fill(mount.target)
   if (mount.type === 'tmpfs') return { ...mount, target }
+  if (mount.type === 'files') return { ...mount, target, ...(mount.subpath && { subpath: fill(mount.subpath) }) }
   if (mount.type === 'bind') return { ...mount, target, source: fill(mount.source) }
   return {
     ...mount,

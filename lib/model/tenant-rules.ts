@@ -38,7 +38,7 @@ export const tenantRules = {
   loggingDriver: only(/^(?:local|json-file|none)$/, 'logging'),
   loggingOptions: onlyKeys(/^(?:max-size|max-file|compress|tag|labels|labels-regex|env|env-regex|mode)$/, 'logging'),
   networkMode: only(/^none$/, 'host-network'),
-  mountType: only(/^(?:volume|tmpfs)$/, 'host-paths'),
+  mountType: only(/^(?:volume|tmpfs|files)$/, 'host-paths'),
   volumeDriver: only(/^local$/, 'foreign-volumes'),
   /** The local driver passes its options to mount(2), which can bind any path or device of the node. */
   volumeOptions: ({ type, o = '', device, ...others }: Texts): Openness => {

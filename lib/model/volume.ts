@@ -1,6 +1,7 @@
 /** Named volumes and created paths, and the rule for which of them tie a task to one node. Pure. */
 
 import { posix } from 'node:path'
+import { copyPathOf, filesVolumeOf, isCopyPath } from './files.js'
 import type { Mount, VolumeMount } from './mount.js'
 import { oneOffLabel, preDeployLabels } from './one-off.js'
 import { ownerOf, type Scoped, scopeOf } from './scope.js'
@@ -69,11 +70,12 @@ export function dataOf(spec: ResolvedServiceSpec, service: string, slot: number)
   const isOneOff = spec.mode.job !== undefined && (oneOffLabel in spec.labels || preDeployLabels.service in spec.labels)
   return (withServiceFacts(spec).mounts ?? []).flatMap((mount): readonly SlotData[] => {
     if (mount.type === 'tmpfs' || mount.source === undefined || mount.shared === true) return none
-    const source = fillForSlot(mount.source, spec, service, slot)
+    if (mount.type === 'files' && mount.copy === undefined) return none
+    const source = mount.type === 'files' ? copyPathOf(mount.copy ?? '') : fillForSlot(mount.source, spec, service, slot)
     const isWritten = mount.readOnly !== true
     if (hasTemplate(source)) return none
     if (mount.type === 'volume') return isOnNodeDisk(mount) ? [{ name: source, source, isWritten, binds: true }] : none
-    if (mount.createSource !== true) return none
+    if (mount.type === 'bind' && mount.createSource !== true) return none
     const path = posix.resolve(source)
     return [{ name: `${path}@${scopeOf(spec.task)}${spec.name}.${slot}`, source: path, isWritten, binds: isWritten && !isOneOff }]
   })
@@ -115,6 +117,12 @@ export function isPath(name: string): boolean {
 /** The volume's name or the path that a binding stands for. */
 export function sourceOf(name: string): string {
   return isPath(name) ? name.slice(0, name.lastIndexOf('@')) : name
+}
+
+/** Where a node has a binding's data: a volume of its engine, or a path. A copy of sent files is bound as a path, but is a volume. */
+export function engineSourceOf(name: string): string {
+  const source = sourceOf(name)
+  return isCopyPath(source) ? filesVolumeOf(ownerOfData(name), source) : source
 }
 
 /** A binding's name without its service. Slots with the same key mean the same data. */

@@ -142,6 +142,7 @@ export const crowded = [
 /** The tests of images, builds and names. They depend on the engine's version and on its image store. */
 export const onEachEngine = [
   'system/builds',
+  'system/docker-files',
   'system/image-pins',
   'system/images',
   'system/names-containers',

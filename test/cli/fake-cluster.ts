@@ -235,6 +235,7 @@ function plainCalls(state: FakeState): PlainCalls {
     },
     services: {
       ensure: needsPeers,
+      sendFiles: async (spec) => spec,
       rollback: needsPeers,
       pauseRollout: needsPeers,
       hold: needsPeers,

@@ -26,6 +26,8 @@ export type Change =
   | { readonly kind: 'rollback' }
   /** Deploys a new image with a new secret, and rolls the whole stack back. */
   | { readonly kind: 'stack-rollback' }
+  /** Deploys a changed file that the app mounts, and rolls the app back. */
+  | { readonly kind: 'change-files' }
   /** Deploys a good version, pauses its rollout for `seconds`, and resumes it. */
   | { readonly kind: 'pause'; readonly seconds: number }
   | { readonly kind: 'scale'; readonly replicas: number }
@@ -75,6 +77,7 @@ const changeWords = {
   rename: { service: ['app', 'web'], version: ['good', 'crashing'] },
   rollback: {},
   'stack-rollback': {},
+  'change-files': {},
   pause: { seconds },
   scale: { replicas: count },
   drain: { host: targets, seconds },

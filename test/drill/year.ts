@@ -29,7 +29,7 @@ const changes: readonly Card<Change>[] = [
   () => ({ kind: 'update-db' }),
   (dice) => ({ kind: 'rename', service: dice.pick(['app', 'web']), version: dice.pick(['good', 'crashing']) }),
   () => ({ kind: 'rollback' }),
-  () => ({ kind: 'stack-rollback' }),
+  (dice) => ({ kind: dice.isOdd ? 'change-files' : 'stack-rollback' }),
   (dice) => ({ kind: 'pause', seconds: 1 + dice.below(10) }),
   (dice) => ({ kind: 'scale', replicas: 2 + dice.below(3) }),
   (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outage(dice) }),
@@ -62,6 +62,10 @@ class Dice {
 
   constructor(seed: number) {
     this.#seed = seed
+  }
+
+  get isOdd(): boolean {
+    return this.#seed % 2 === 1
   }
 
   below(limit: number): number {

@@ -13,6 +13,7 @@ import { fileReader } from '../read-file.js'
 import { changeSpec } from '../service-spec/change.js'
 import { changesFrom, modes } from '../service-spec/options.js'
 import type { Session } from '../session.js'
+import { transferView } from '../transfer-view.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
 
 export interface SpecFlags extends OptionValues, WaitOptions {
@@ -29,7 +30,21 @@ export async function createService(session: Session, command: readonly string[]
   }
   const spec = await specFrom(session, command, options)
   const { services } = await session.cluster()
-  return waitFor(session, [await services.create(await withImagePinned(session, spec), session.call)], options)
+  return waitFor(
+    session,
+    [await services.create(await withImagePinned(session, await withFilesSent(session, spec)), session.call)],
+    options,
+  )
+}
+
+/** Uploads the folders that the spec names, and shows the progress. */
+export async function withFilesSent(session: Session, spec: ServiceSpec): Promise<ServiceSpec> {
+  const show = transferView(session)
+  const { services } = await session.cluster()
+  return await services.sendFiles(spec, {
+    signal: session.signal,
+    onProgress: (sent) => show(sent.what, sent.doneBytes, sent.sizeBytes),
+  })
 }
 
 /** Resolves the spec's tag, and says so if the registry did not deliver. */

@@ -10,7 +10,7 @@ import { changeSpec, missingNames } from '../service-spec/change.js'
 import { type Difference, differences } from '../service-spec/differences.js'
 import { changesFrom, refuseMixedForms } from '../service-spec/options.js'
 import type { Session } from '../session.js'
-import { readEnvFiles, type SpecFlags, specFrom, withImagePinned } from './service-create.js'
+import { readEnvFiles, type SpecFlags, specFrom, withFilesSent, withImagePinned } from './service-create.js'
 import { waitFor } from './service-wait.js'
 
 /**
@@ -135,6 +135,8 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
     if (current.rollout?.phase === 'paused' && isDeepStrictEqual(change(current.spec), current.spec))
       return waitFor(session, [current], options, 'scale')
   }
+  // The write would upload the folder too, but in silence.
+  if (options.files) await withFilesSent(session, change((await services.get(ref, session.call)).spec))
   let before: ServiceSpec | undefined
   const pin =
     options.image === undefined ? undefined : await withImagePinned(session, change((await services.get(ref, session.call)).spec))

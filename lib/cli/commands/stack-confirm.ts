@@ -1,6 +1,7 @@
 /** Shows what `skein deploy` will change, and asks. */
 
 import { SkeinError } from '../../base/errors.js'
+import { memory } from '../../base/size-text.js'
 import type { StackDiff } from '../../contract/stacks.js'
 import { commandText } from '../print.js'
 import { differences } from '../service-spec/differences.js'
@@ -26,10 +27,15 @@ export async function confirm(
   return /^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())
 }
 
-/** The images, networks, secrets and configs that a deploy adds or changes. */
+/** The images, files, networks, secrets and configs that a deploy adds or changes. */
 export function definitionLines(diff: StackDiff): readonly string[] {
   return [
     ...diff.builds.map(({ service, context }) => `+ image of ${service}, built from ${context}`),
+    ...diff.files.flatMap(({ path, services, action, sizeBytes = 0, count }) =>
+      action === 'send'
+        ? `+ send ${path} to ${services.join(', ')}: ${count} ${count === 1 ? 'file' : 'files'}, ${memory(sizeBytes)}`
+        : [],
+    ),
     ...diff.definitions.map(({ kind, action, name }) =>
       action === 'create' ? `+ ${kind} ${name}` : `~ ${kind} ${name}: labels`,
     ),

@@ -32,6 +32,7 @@ export function printPlan(session: Session, plan: StackPlan, flags: { readonly e
   const lines = [
     ...(rollbackTo === undefined ? [] : [`${stack} would return to release ${rollbackTo}`]),
     ...definitions,
+    ...plan.files.flatMap(({ path, action, why }) => (action === 'stay' ? `= ${path} is not sent: ${why}` : [])),
     ...plans.flatMap(planLines),
     ...built.map((each) => `${each}: its steps depend on the image that the deploy builds`),
     ...unchanged.filter((each) => !plans.some((other) => other.name === each)).map((each) => `${each}: no change`),
@@ -39,7 +40,17 @@ export function printPlan(session: Session, plan: StackPlan, flags: { readonly e
     `nothing was changed; to ${rollbackTo === undefined ? 'deploy' : 'roll back'} only from this state, add --if-version ${version}`,
   ]
   const removed = plan.remove.map((service) => service.name)
-  const value = { stack, version, rollbackTo, definitions, services: plans.map(planValue), built, unchanged, removed }
+  const value = {
+    stack,
+    version,
+    rollbackTo,
+    definitions,
+    services: plans.map(planValue),
+    built,
+    unchanged,
+    removed,
+    ...(plan.files.length > 0 && { files: plan.files }),
+  }
   session.output.value(value, lines, String(version))
   return flags.exitCode ? planExitCode(plans, { hasOtherChanges: plan.hasChanges }) : exitCodes.done
 }

@@ -97,7 +97,9 @@ export function mountIn(text: string, { cwd, env }: FlagWorld): Mount {
   const bases = { dir: cwd, home: env.HOME }
   if (/^[-a-z]+[=,]/.test(text)) {
     const mount = { type: 'volume', ...fieldsIn(text, mountKeys) } as Mount
-    return mount.type === 'bind' && mount.source ? { ...mount, source: hostPath(mount.source, bases) } : mount
+    return (mount.type === 'bind' || mount.type === 'files') && mount.source
+      ? { ...mount, source: hostPath(mount.source, bases) }
+      : mount
   }
   const parsed = parseVolume(text, bases)
   if (parsed?.ignored.length === 0) return parsed.mount
@@ -119,7 +121,8 @@ export function securityOptionIn(text: string, { cwd }: FlagWorld): string {
 
 /** Omits the driver's options, because they may hold a password. */
 export function mountText(mount: Mount): string {
-  return `${('source' in mount && mount.source) || mount.type}:${mount.target}${mount.readOnly ? ':ro' : ''}`
+  const version = mount.type === 'files' && mount.digest !== undefined ? ` (${mount.digest.slice(7, 19)})` : ''
+  return `${('source' in mount && mount.source) || mount.type}:${mount.target}${mount.readOnly ? ':ro' : ''}${version}`
 }
 
 /** A part in double quotes may hold commas, as in `"volume-opt=o=addr=nas,rw"`. */

@@ -23,6 +23,7 @@ import {
   ofPair,
   type Pair,
   type Setting,
+  value,
 } from './setting.js'
 
 export const settings: readonly Setting[] = [
@@ -97,6 +98,11 @@ export const settings: readonly Setting[] = [
     show: String,
     none: [''],
   },
+  value('files <dir>', 'task.files', 'send this folder to the nodes, and start the process in it', {
+    parse: (text, { cwd }) => resolve(cwd, text),
+    show: (files) => String(files).replace(/^(sha256:.{12}).*/, '$1'),
+    none: [''],
+  }),
   {
     kind: 'value',
     flag: 'stop-signal',

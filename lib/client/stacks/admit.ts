@@ -11,6 +11,7 @@ import type { Mount } from '../../model/mount.js'
 import type { InNamespace } from '../../model/namespace.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { refuseObjections } from '../../model/wall.js'
+import { dataVolumeOf } from '../files/travel.js'
 import type { Workflow } from '../workflow.js'
 import type { PayloadPlan } from './payloads.js'
 
@@ -70,8 +71,7 @@ export function withDataInVolumes(flow: Workflow, stack: Stack, spec: ServiceSpe
     if (mount.type !== 'bind' || !mount.createSource || mount.readOnly) return mount
     const path = relative(dir, mount.source)
     if (!/^(?!\.\.(?:\/|$))[-\w./]+$/.test(path)) return mount
-    // Doubling the dots keeps `a/b` and `a.b` apart.
-    const source = `${stack.name}_dir.${path.replaceAll('.', '..').replaceAll('/', '.')}`
+    const source = dataVolumeOf(stack.name, path)
     const isNew = !was?.task.mounts?.some((other) => other.type === 'volume' && other.source === source)
     if (isNew) flow.note('volume', `${spec.name}: in a namespace, ./${path} is kept in the volume ${source}`)
     const labels = { [namespaceLabel]: stack.name }

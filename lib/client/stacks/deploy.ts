@@ -1,12 +1,15 @@
 /** `stacks.deploy`: compares a stack with what the cluster has, and carries out the difference. */
+
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Stack } from '../../compose/loaded-stack.js'
 import { invalidOption } from '../../contract/call-options.js'
 import type { RollbackTarget } from '../../contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../contract/stacks.js'
 import type { ServiceSpec } from '../../model/service.js'
+import { sendFiles } from '../files/stack-files.js'
 import { addressesOf } from '../waiting/addresses.js'
 import { warnOfImageVolumes } from '../waiting/image-volumes.js'
+import { warnOfKeptFiles } from '../waiting/kept-files.js'
 import { noteUnreachableNames } from '../waiting/unreachable-names.js'
 import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
 import { DeployRecord } from './deploy-record.js'
@@ -70,6 +73,7 @@ export async function deployLoaded(
   let release: OpenRelease | undefined
   for (let attempt = 1; release === undefined; attempt++) {
     flow.throwIfOver()
+    await sendFiles(flow, prepared.files)
     await reserveData(flow, prepared.stack.services)
     try {
       release = await beginRelease(flow, prepared, target)
@@ -132,6 +136,7 @@ async function carryOut(
   } finally {
     // These remarks may explain a failure, and must not replace its error.
     await noteUnreachableNames(flow, record.outcomes.services).catch(() => undefined)
+    await warnOfKeptFiles(flow, record.outcomes.services).catch(() => undefined)
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
   }
   await record.release.finish(record.result().converged)

@@ -41,7 +41,20 @@ export function diffOf(prepared: PreparedDeploy): StackDiff {
   ]
   const hasChanges = [create, update, remove, builds, definitions].some((list) => list.length > 0)
   const version = versionOf(prepared)
-  return { stack: name, version, hasChanges, create, update, unchanged, remove, builds, definitions, notHonoured, warnings }
+  return {
+    stack: name,
+    version,
+    hasChanges,
+    create,
+    update,
+    unchanged,
+    remove,
+    builds,
+    files: prepared.files.planned,
+    definitions,
+    notHonoured,
+    warnings,
+  }
 }
 
 /** Services also change between releases, so the version of a stack is a digest of the versions of its services. */

@@ -12,6 +12,8 @@ import { findLevel } from '../../model/level.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { levelOfSpec, newestFieldOf } from '../../model/spec-level.js'
+import type { StackFiles } from '../files/stack-files.js'
+import { planFiles } from '../files/stack-files.js'
 import type { Workflow } from '../workflow.js'
 import { admitDeploy, namespaceOfDeploy, withDataInVolumes } from './admit.js'
 import { withExternalVolumes } from './external-volumes.js'
@@ -26,6 +28,7 @@ export interface PreparedDeploy {
   readonly networks: Stack['networks']
   readonly secrets: PayloadPlan
   readonly configs: PayloadPlan
+  readonly files: StackFiles
   /** The version of the store at which the services were read. */
   readonly since: number
 }
@@ -43,7 +46,12 @@ export async function prepareDeploy(flow: Workflow, given: Stack, { prune, build
   const configs = await planPayloads(flow, 'config', given, current)
   const networks = await networksToMake(flow, given)
   const namespace = await namespaceOfDeploy(flow, current)
-  const specs = (await withinLevel(flow, await withExternalVolumes(flow, inStartOrder(given.services), current)))
+  const files = await planFiles(
+    flow,
+    given,
+    current.map(({ spec }) => spec),
+  )
+  const specs = (await withinLevel(flow, await withExternalVolumes(flow, inStartOrder(files.services), current)))
     .map((spec) => (namespace === undefined ? spec : withDataInVolumes(flow, given, spec, current)))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
@@ -59,7 +67,7 @@ export async function prepareDeploy(flow: Workflow, given: Stack, { prune, build
   refuseImpossible(services)
   refuseLostRoutes(stack.notHonoured, services)
   if (namespace !== undefined) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
-  return { stack, services, networks, secrets, configs, since }
+  return { stack, services, networks, secrets, configs, files, since }
 }
 
 function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {

@@ -1,10 +1,12 @@
 /** The public `services.wait`. */
+
 import { invalidOption } from '../../contract/call-options.js'
 import type { Service } from '../../contract/service-state.js'
 import type { ServiceOutcome, ServiceWaitEvent, ServiceWaitOptions } from '../../contract/waiting.js'
 import { goalAfter, kindOfWrite, type ServiceGoal } from '../follow/goals.js'
 import { Workflow, type WorkflowWorld } from '../workflow.js'
 import { warnOfImageVolumes } from './image-volumes.js'
+import { warnOfKeptFiles } from './kept-files.js'
 import { ServiceOutcomes } from './service-outcomes.js'
 import { noteUnreachableNames } from './unreachable-names.js'
 
@@ -28,6 +30,7 @@ export async function waitForServices(
       await outcomes
         .wait((service) => goalAfter(after ?? kindOfWrite(service), service))
         .finally(() => noteUnreachableNames(flow, changed).catch(() => undefined))
+      await warnOfKeptFiles(flow, outcomes.services).catch(() => undefined)
       await warnOfImageVolumes(flow, outcomes.services).catch(() => undefined)
     }
   } catch (error) {

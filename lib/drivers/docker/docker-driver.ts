@@ -38,6 +38,7 @@ import { Names, type Naming } from './names.js'
 import { Networks } from './networks.js'
 import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
 import { PayloadFiles } from './payload-files.js'
+import { SentFiles } from './sent-files.js'
 import { TaskData } from './task-data.js'
 
 /**
@@ -106,6 +107,7 @@ class DockerDriver {
   readonly #dir: string | undefined
   readonly #shelf: LogShelf
   readonly #data: TaskData
+  readonly #sent: SentFiles
   readonly #logBounds: LogBounds
   /** By task, the logs that are still in the engine because it was away when their tasks ended. */
   readonly #uncopied = new Map<string, ContainerLog>()
@@ -144,6 +146,7 @@ class DockerDriver {
       host: () => store.host,
       isWanted: (task) => this.#tasks.has(task),
     })
+    this.#sent = new SentFiles({ ...host, engine: this.#engine, cluster: () => store.host.cluster })
     this.#dir = settings.dir ?? host.dir
     const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
     this.#shelf = new LogShelf({ dir: this.#dir, bytesMax: settings.logBytesMax, filesMax: settings.logFilesMax, endedBytesMax })
@@ -201,6 +204,7 @@ class DockerDriver {
         if (found === undefined || found.State.Status === 'created') continue
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
         await this.#data.adopt(task, found)
+        this.#sent.adopt(task, found.Image)
         this.#tasks.add(task.id)
         if (task.spec.selfFenceAfterMs !== undefined)
           this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
@@ -250,6 +254,7 @@ class DockerDriver {
       const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
       const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
       const { Mounts, Binds, Tmpfs } = await this.#data.mountsOf(task, imageInfo.Config?.Volumes, signal)
+      const sent = await this.#sent.mountsOf(task, image, signal)
       const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.obstacle === undefined)
       if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
       const files = await this.#files.write(task)
@@ -257,8 +262,8 @@ class DockerDriver {
       const around = {
         node,
         image,
-        mounts: [...Mounts, ...files.mounts],
-        binds: Binds,
+        mounts: [...Mounts, ...sent.Mounts, ...files.mounts],
+        binds: [...Binds, ...sent.Binds],
         tmpfs: Tmpfs,
         network: networks[0],
         dnsServers,
@@ -379,7 +384,10 @@ class DockerDriver {
       inTurn: this.#inTurn,
       failed: () => this.#failed(),
       entered: (phase) => this.#names.entered(task.id, phase),
-      awaitPredecessors: (signal) => this.#data.awaitPredecessors(task, signal),
+      awaitPredecessors: async (signal) => {
+        await this.#data.awaitPredecessors(task, signal)
+        await this.#sent.beforeStart(task, id, signal)
+      },
       release: () => this.#tracked(this.#release(task, id)),
       abandon: async (log) => {
         this.#uncopied.set(task.id, log)
@@ -392,8 +400,10 @@ class DockerDriver {
   async #release(task: Assigned, container: string | undefined): Promise<void> {
     const later = (error: unknown): void => this.#sweepLater(error)
     await this.#files.remove(task).catch(later)
-    if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)
-    else if (!this.#uncopied.has(task.id)) this.#data.forget(task.id)
+    await this.#sent.release(task, container, async () => {
+      if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)
+      else if (!this.#uncopied.has(task.id)) this.#data.forget(task.id)
+    })
     this.#tasks.delete(task.id)
     await this.#leave(task)
   }
@@ -452,6 +462,7 @@ class DockerDriver {
       const left = own.filter(({ Labels }) => !this.#tasks.has(Labels[label.task] ?? ''))
       await Promise.all(left.map((container) => this.#retire(container).catch(later)))
       await this.#networks.prune()
+      await this.#sent.sweep()
     } catch (error) {
       later(error)
     }

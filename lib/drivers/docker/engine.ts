@@ -29,7 +29,7 @@ export interface EngineSetup {
   } | null
 }
 
-type Method = 'GET' | 'POST' | 'DELETE'
+type Method = 'GET' | 'POST' | 'PUT' | 'DELETE'
 
 export interface EngineRequest {
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>

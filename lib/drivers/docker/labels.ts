@@ -30,6 +30,8 @@ export const volumeLabel = {
   /** `SERVICE.SLOT`, on a volume that holds an image's own VOLUME. */
   slot: 'skein.slot',
   path: 'skein.slot.path',
+  /** The digest, on a volume that holds a read-only version of sent files. */
+  files: 'skein.files',
   /** The anonymous volume that has the data. Containers of release 0.4.0 have such volumes, and no label can be added to them. */
   standsFor: 'skein.slot.volume',
 } as const

@@ -148,5 +148,6 @@ export class TaskData {
 }
 
 function mayBeBound(mount: Mount): boolean {
+  if (mount.type === 'files') return mount.copy !== undefined
   return mount.type === 'volume' ? mount.source !== undefined : mount.type === 'bind' && mount.createSource === true
 }

@@ -3,7 +3,7 @@
 import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { SkeinError } from '../../base/errors.js'
-import type { BindMount, Mount, TmpfsMount } from '../../model/mount.js'
+import type { BindMount, FilesMount, Mount, TmpfsMount } from '../../model/mount.js'
 import type { Scoped } from '../../model/scope.js'
 import { isOnNodeDisk } from '../../model/volume.js'
 import type { EngineVolume } from '../engine-store.js'
@@ -29,7 +29,8 @@ export interface MountFacts extends Scoped {
 }
 
 /** The engine creates missing volumes together with the container. Pure. */
-export function engineMounts(mounts: readonly Mount[], facts: MountFacts): EngineMounts {
+export function engineMounts(all: readonly Mount[], facts: MountFacts): EngineMounts {
+  const mounts = all.filter((mount) => mount.type !== 'files')
   const createsSource = (mount: Mount): mount is BindMount =>
     mount.type === 'bind' && mount.createSource === true && !facts.existing.includes(posix.resolve(mount.source))
   const hasOptions = (mount: Mount): mount is TmpfsMount => mount.type === 'tmpfs' && mount.options !== undefined
@@ -49,7 +50,7 @@ function shortForm({ source, target, readOnly, propagation }: BindMount): string
   return `${source}:${target}:${readOnly === true ? 'ro' : 'rw'}${propagation === undefined ? '' : `,${propagation}`}`
 }
 
-function longForm(mount: Mount, { cluster, volumeId, ...owner }: MountFacts): Dockerode.MountSettings {
+function longForm(mount: Exclude<Mount, FilesMount>, { cluster, volumeId, ...owner }: MountFacts): Dockerode.MountSettings {
   const common = { Type: mount.type, Source: '', Target: mount.target, ReadOnly: mount.readOnly ?? false }
   switch (mount.type) {
     case 'bind':

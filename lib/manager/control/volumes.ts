@@ -7,7 +7,7 @@ import { volumeNameForm } from '../../model/mount.js'
 import { inNamespace, namespaceOf, type Sight, sees } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import { isTerminal } from '../../model/task.js'
-import { dataOf, dataWords, isPath, scopedData, sourceOf, unscopedData, volumesOf } from '../../model/volume.js'
+import { dataOf, dataWords, engineSourceOf, isPath, scopedData, sourceOf, unscopedData, volumesOf } from '../../model/volume.js'
 import { findNode } from '../../store/index.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import { refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
@@ -17,6 +17,7 @@ import { admitTask } from '../volumes/admit.js'
 import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
 import { type BindOp, rebindOps } from '../volumes/rebind.js'
 import { reserveOps } from '../volumes/reserve.js'
+import { keptOps, releasedBindings } from '../volumes/sent-files.js'
 import { mayBeSame } from '../volumes/verdict.js'
 import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
@@ -62,6 +63,20 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       const adopted = await adoptVolumes(view(), world.engines, planned)
       const ops = hasMarks(view()) ? [...adopted, ...reserveOps(view(), planned, adopted)] : adopted
       if (ops.length > 0) await submit(ops, context)
+      return null
+    },
+    'files.report': async ({ ref, task: id, report }, context) => {
+      const [task, node] = [view().taskById(id), view().node(ref)]
+      if (task?.node !== ref || node === undefined) return null
+      const released = report.type === 'unchanged' ? releasedBindings(view(), task, node, report.copy) : []
+      const ops =
+        report.type === 'unchanged'
+          ? released.map((name) => ({ op: 'volume.forget', name }) as const)
+          : keptOps(view(), task, node, report)
+      if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
+      // A copy that stays behind does no harm.
+      for (const name of released.slice(0, 1))
+        await world.engines.askAll([node], 'removeVolume', { name: engineSourceOf(name) }, listWithinMs)
       return null
     },
     'volumes.admit': async (params, context) => {
@@ -136,7 +151,7 @@ async function bindingFor(
   const { id: node, name: nodeName } = findNode(store.view(), ref)
   const isKnown = store.view().volume(name) !== undefined || usersByVolume(store.view()).has(name)
   if (!isKnown && !volumeNameForm.test(name)) throw noSuchVolume(name)
-  const [finding] = await engines.ask(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)
+  const [finding] = await engines.ask(node, 'inspectData', { sources: [engineSourceOf(name)] }, listWithinMs)
   const bind = { op: 'volume.bind', name, node, hasData: true } as const
   if (finding === undefined || finding.state === 'missing') {
     if (empty) return { ...bind, awaits: 'creation' }
@@ -151,7 +166,7 @@ async function bindingFor(
 
 /** A bound volume is deleted only on its own node. A volume of the same name elsewhere holds other data. A directory stays. */
 async function deleteData(
-  { engines }: VolumeWorld,
+  { store, engines }: VolumeWorld,
   { name, node, services, copies }: Volume,
   { deadlineMs }: CallContext,
 ): Promise<void> {
@@ -159,9 +174,14 @@ async function deleteData(
     const words = `volume ${unscopedData(name)} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used' })
   }
-  if (isPath(name)) return
+  const source = engineSourceOf(name)
+  const view = store.view()
+  // Several slots on one node share a copy of sent files, which goes with the last of them.
+  const isShared = (other: string): boolean =>
+    other !== name && engineSourceOf(other) === source && homeOf(view, other)?.node === node
+  if (isPath(source) || (isPath(name) && [...view.volumes()].some((other) => isShared(other.name)))) return
   const nodes = node === undefined ? copies.map((copy) => copy.node) : [node]
-  await Promise.all(nodes.map((each) => engines.ask(each, 'removeVolume', { name }, deadlineMs)))
+  await Promise.all(nodes.map((each) => engines.ask(each, 'removeVolume', { name: source }, deadlineMs)))
 }
 
 async function findVolume(world: VolumeWorld, name: string): Promise<Volume> {
@@ -179,8 +199,10 @@ async function listVolumes({ store, engines }: VolumeWorld): Promise<readonly Vo
   const answers = await engines.askAll(engines.nodes(), 'listVolumes', {}, listWithinMs)
   const view = store.view()
   const copies = new Map<string, VolumeCopy[]>([...view.volumes()].map(({ name }) => [name, []]))
+  // A copy of sent files is listed under its bindings, if it has any.
+  const ofPaths = new Set([...copies.keys()].filter(isPath).map(engineSourceOf))
   for (const { node, answer } of answers) {
-    for (const { name, driver, mountpoint, labels, isOurs, isOnNodeDisk } of answer) {
+    for (const { name, driver, mountpoint, labels, isOurs, isOnNodeDisk } of answer.filter((each) => !ofPaths.has(each.name))) {
       const home = homeOf(view, name)
       const isAdopted = home === undefined ? view.volume(name) !== undefined && !isOnNodeDisk : home.node === node.id
       if (!isOurs && !isAdopted) continue

@@ -1,5 +1,6 @@
 /** Before a spec is stored: checks its namespace's wall and its certificates, pins its image, and finds the volumes that an engine has already. */
 
+import { refuseUnsent } from '../../model/check-files.js'
 import type { ServiceSpec } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
 import type { CallContext } from '../control/handlers.js'
@@ -22,6 +23,7 @@ export async function prepareSpec(
   head: CallContext,
 ): Promise<PreparedSpec> {
   const view = world.store.view()
+  refuseUnsent(given.task)
   if (view.outcomeOf(head.requestId) === undefined) refuseClosedSpec(view, head.namespace, given)
   if (given.routes !== undefined) refuseBadCertificates(certificateWorld(world), service, given, head.namespace)
   // A retried request must get its first outcome, even if the registry has gone since.

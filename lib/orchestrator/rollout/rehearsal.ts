@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
+import { digestsOfFiles } from '../../model/blob.js'
 import type { TaskObservation } from '../../model/command.js'
 import { inNamespace } from '../../model/namespace.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
@@ -13,6 +14,7 @@ import { type PlacementReport, placementSteps } from '../../scheduler/index.js'
 import { applyCommand } from '../../store/apply.js'
 import type { Change } from '../../store/changes.js'
 import type { Op } from '../../store/command.js'
+import { blobKey } from '../../store/nouns/blob/rows.js'
 import { decide } from '../../store/nouns/service/decide.js'
 import type { Row } from '../../store/rows.js'
 import { refusalOf } from '../../store/store.js'
@@ -50,6 +52,7 @@ export function* rehearse(
   for (const row of rows) yield stage.copy(row)
   const plans: ServicePlan[] = []
   for (const spec of specs) {
+    stage.assumeFilesOf(spec)
     if (options.missing === 'assume') stage.assumeNeedsOf(spec)
     plans.push(yield* stage.play(spec))
   }
@@ -70,6 +73,15 @@ class Stage {
 
   copy(row: Row): void {
     if (row.kind !== 'kv' && row.kind !== 'tenantKey' && row.kind !== 'request' && row.kind !== 'audit') this.#tables.write(row)
+  }
+
+  /** A plan sends no files. */
+  assumeFilesOf({ task }: ServiceSpec): void {
+    for (const digest of digestsOfFiles(task)) {
+      const blob = { id: digest, digest, file: digest, sizeBytes: 0, sealed: new Uint8Array(), reservedUntilMs: 0, holders: [] }
+      const record = { ...blob, ...inNamespace(this.#namespace) }
+      this.#tables.write({ kind: 'blob', key: blobKey(this.#namespace, digest), record })
+    }
   }
 
   assumeNeedsOf({ task: { secrets = [], configs = [], networks = [] } }: ServiceSpec): void {

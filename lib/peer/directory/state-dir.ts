@@ -13,7 +13,7 @@ import { diskFull, writeWhole } from '../../storage/index.js'
  * - `db/`: the applied index and the agent's tasks; its lock also locks the directory
  * - `raft/`: a manager's log and snapshots
  * - `members`: the last known member list
- * - `tasks/`: task logs
+ * - `tasks/`: task logs, and the unpacked code of processes
  * - `blobs/`: encrypted files and layers
  * - `.gitignore`: keeps all this out of a repository
  * - `control.json`: how the CLI reaches the running peer (0600)

@@ -1,10 +1,12 @@
 /** Connects a node's container engine with the leader, in both directions. */
+
 import * as v from 'valibot'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { headOf } from '../../contract/call-options.js'
 import type { ControlCaller } from '../../contract/control.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
 import type { EngineMethod, EngineStoreHost } from '../../drivers/engine-store.js'
+import type { FilesReport } from '../../model/files.js'
 import { read } from './read-parameters.js'
 
 const requestSchema = v.object({ method: v.string(), params: v.looseObject({}) })
@@ -45,5 +47,13 @@ export function engineStoreHost(caller: ControlCaller, cluster: string, ref: str
         .call('images.progress', { ref, image, words, ...(tenant && { tenant }) }, headOf('pull', undefined))
         .catch(() => undefined)
     },
+  }
+}
+
+export function filesReporter(caller: ControlCaller, ref: string): (task: string, report: FilesReport) => Promise<void> {
+  return async (task, report) => {
+    const head = headOf('files', { deadlineMs: credentialsWithinMs })
+    // A lost report costs a warning, or leaves a task bound to its node. It never costs data.
+    await caller.call('files.report', { ref, task, report }, head).catch(() => undefined)
   }
 }

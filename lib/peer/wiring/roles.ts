@@ -1,6 +1,8 @@
 /** Start-up steps for a peer's work: the manager, if it is one, and the agent. */
 
+import { join } from 'node:path'
 import { Agent } from '../../agent/index.js'
+import { TaskFolders } from '../../agent/task-folders.js'
 import { deferred } from '../../base/deferred.js'
 import { systemRandom } from '../../base/system.js'
 import { taskBlobs } from '../../blobs/index.js'
@@ -16,7 +18,7 @@ import { freeDiskBytes } from '../host/system-world.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
 import { throwIfStopping } from '../parts.js'
 import { RoleChange } from '../role-change.js'
-import { engineStoreHost } from '../rpc/engine-calls.js'
+import { engineStoreHost, filesReporter } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { shelfAsker } from '../rpc/shelf-calls.js'
 import { taskAsker } from '../rpc/task-access.js'
@@ -107,6 +109,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   const scratchDir = (): Promise<string> => peer.theShelf().scratchDir()
   for (const { store } of peer.options.drivers)
     store?.connect({ ...engineStoreHost(caller, peer.known().cluster, peer.id, () => peer.known().name), blobs, scratchDir })
+  const reportFiles = filesReporter(caller, peer.id)
   peer.agent = new Agent({
     node: peer.id,
     description: async () => describeNode(peer.options.drivers),
@@ -114,6 +117,8 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     drivers: peer.options.drivers,
     driverDir: (name) => peer.dir && driverDirOf(peer.dir.path, name),
     blobs,
+    reportFiles,
+    folders: new TaskFolders({ dir: peer.dir && join(peer.dir.tasks, 'code'), logger: peer.options.logger, blobs, reportFiles }),
     storage: shared(peer.theDirectory().storage),
     clock: peer.clock,
     random: systemRandom,

@@ -27,6 +27,8 @@ export async function findStranger(shop: Shop, running: readonly Placed[]): Prom
     if (service === 'db' && labels['shop.setting'] !== String(shop.dbSetting)) return `${nameOf(container)} has the old setting`
     if (service !== shop.names.app) continue
     if (labels['shop.label'] !== shop.app.label) return `${nameOf(container)} has the label ${labels['shop.label']}`
+    const note = shop.app.note && (await exec(container, 'cat', '/notes/note'))
+    if (note !== undefined && note.trim() !== shop.app.note) return `${nameOf(container)} has the file ${note}`
     const answer = await exec(container, 'wget', '-qO-', 'http://127.0.0.1:3000/api/version')
     if (answer !== undefined && !isFrom(shop, answer)) return `${nameOf(container)} answers ${answer}`
   }

@@ -43,6 +43,8 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
       return rename(operator, change, scene)
     case 'rollback':
       return rollBack(operator, scene)
+    case 'change-files':
+      return changeFiles(operator, scene)
     case 'stack-rollback':
       return rollBackStack(operator, { ...shop, app: { ...(await operator.release('good')), key: `key-${edit}` } }, scene)
     case 'pause':
@@ -129,6 +131,16 @@ async function rollBack(operator: Operator, scene: Scene): Promise<FollowUp> {
   if (mayBeRefused && output.code === 1 && output.stderr.includes('ERR_SKEIN_PRECONDITION')) return undefined
   if (output.code !== 0) return conclude(operator, shop, output, scene)
   return conclude(operator, { ...shop, app: earlierApps.at(-1) ?? shop.app }, output, scene)
+}
+
+/** The app mounts the folder only from the first such step on, because release 0.4.0 would send nothing. */
+async function changeFiles(operator: Operator, scene: Scene): Promise<FollowUp> {
+  const edited = (): Shop => ({ ...operator.shop, app: { ...operator.shop.app, note: `note-${operator.nextEdit()}` } })
+  const earlier = edited()
+  const unfinished = (await deployGood(operator, earlier, scene)) ?? (await deployGood(operator, edited(), scene))
+  return (
+    unfinished ?? conclude(operator, earlier, await operator.skein(['service', 'rollback', `shop_${earlier.names.app}`]), scene)
+  )
 }
 
 /** Changes by hand belong to no release, so the operator first records what runs by deploying it under a new label. */

@@ -14,6 +14,8 @@ export interface App {
   /** The content of the secret `receipt_key`. */
   readonly key: string
   readonly label: string
+  /** The content of `./notes/note`, which only the deploying host has. */
+  readonly note?: string
 }
 
 export interface Shop {
@@ -29,24 +31,25 @@ export interface Shop {
 export function checkOut(shop: Shop, host: Host): void {
   const dir = host.pathOf(shopDir)
   cpSync(example, dir, { recursive: true, filter: (path) => !/^\/(data|secrets|node_modules)$/.test(path.slice(example.length)) })
-  mkdirSync(join(dir, 'secrets'), { recursive: true })
+  for (const name of ['secrets', 'notes']) mkdirSync(join(dir, name), { recursive: true })
   const nginx = readFileSync(join(example, 'nginx.conf'), 'utf8').replace('app:3000', `${shop.names.app}:3000`)
   const files = {
     'compose.yaml': composeFile(shop),
     'nginx.conf': shop.isWebBroken ? `${nginx}typo;\n` : nginx,
+    'notes/note': shop.app.note ?? '',
     'secrets/db_password': 'drill',
     'secrets/receipt_key': shop.app.key,
   }
   for (const [name, content] of Object.entries(files)) writeFileSync(join(dir, name), content)
 }
 
-function composeFile({ app: { label }, replicas, names, dbSetting }: Shop): string {
+function composeFile({ app: { label, note }, replicas, names, dbSetting }: Shop): string {
   const file = parse(readFileSync(join(example, 'compose.yaml'), 'utf8'))
   const { web, app, db, ...others } = file.services
   const labels = { 'shop.label': label }
   const services = {
     [names.web]: { ...web, depends_on: { [names.app]: web.depends_on.app } },
-    [names.app]: { ...app, labels, deploy: { ...app.deploy, replicas, labels } },
+    [names.app]: { ...app, labels, ...(note && { volumes: ['./notes:/notes:ro'] }), deploy: { ...app.deploy, replicas, labels } },
     db: { ...db, labels: { 'shop.setting': String(dbSetting) } },
     ...others,
   }

@@ -34,6 +34,8 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await scale(operator, action.replicas)
     case 'rollback':
       return await rollBack(operator)
+    // The pretended engines have no files, so only the two deploys and the rollback are played.
+    case 'change-files':
     case 'stack-rollback':
       return await rollBackStack(operator, edited('app', { label: `note${serial}` }), serial)
     case 'drain':

@@ -1,0 +1,123 @@
+/**
+ * Brings a new version into a copy that tasks may write. What a task has changed, added or deleted is data, and stays as it is.
+ * Everything else follows the new version. Pure.
+ */
+import { parentOf, rootName } from './sent-archive.js'
+
+export interface Shape {
+  readonly type: 'file' | 'directory' | 'link' | 'hard-link' | 'other'
+  /** `SIZE:DIGEST` of a file, or the target of a link. */
+  readonly content: string
+  readonly mode: number
+  readonly uid: number
+  readonly gid: number
+}
+
+export type Listing = ReadonlyMap<string, Shape>
+
+export interface MergeInput {
+  /** What skein has last put at each path. */
+  readonly base: Listing
+  readonly next: Listing
+  /** What the copy holds. */
+  readonly now: Listing
+  /** False if the copy was too large to list. It may then hold more than `now`, so no directory is removed. */
+  readonly isComplete: boolean
+  /** An interrupted merge was writing these paths, so their content is no task's. */
+  readonly pending: ReadonlySet<string>
+}
+
+export interface Merge {
+  /** Parents come first. Writing replaces whatever is there, except that a directory keeps a directory's content. */
+  readonly write: Listing
+  /** A directory is removed with its content. */
+  readonly remove: readonly string[]
+  /** The sent paths that do not follow the new version. A directory stands for its content. */
+  readonly kept: readonly string[]
+  /** The next merge's `base`. */
+  readonly base: Listing
+}
+
+/** These files mark the directories of PostgreSQL, MySQL, MongoDB, LevelDB, RocksDB and Redis. */
+const databaseMark = /\/(?:PG_VERSION|ibdata1|WiredTiger|MANIFEST-\d+|[^/]*\.aof\.manifest)$/
+/** SQLite keeps recent writes beside its file. */
+const sidecar = /-(?:wal|shm|journal)$/
+
+export function planMerge(input: MergeInput): Merge {
+  const { base, next, now, isComplete, pending } = input
+  const isChanged = (path: string): boolean => !pending.has(path) && !isSame(now.get(path), base.get(path))
+  const changed = [...new Set([...base.keys(), ...now.keys()])].filter(isChanged)
+  const databaseOf = databaseFinder(input, changed)
+  const holdingData = ancestorsOf(changed.filter((path) => now.has(path)))
+  const merge = { write: new Map<string, Shape>(), remove: [] as string[], base: new Map<string, Shape>() }
+  const kept = new Set<string>()
+  /** The directories that the copy has after the merge. */
+  const directories = new Set([''])
+  for (const path of [...new Set([...base.keys(), ...next.keys()])].sort()) {
+    const [was, wanted, found] = [base.get(path), next.get(path), now.get(path)]
+    const hasParent = directories.has(parentOf(path))
+    const database = databaseOf(path)
+    const isEmptied = found?.type === 'directory' && wanted?.type !== 'directory'
+    const isData = !isSame(found, wanted) && (isChanged(path) || (isEmptied && (!isComplete || holdingData.has(path))))
+    if (database !== undefined || isData || !hasParent) {
+      const isDropped = wanted === undefined && !hasParent
+      if (was !== undefined && !isDropped) merge.base.set(path, was)
+      if (hasParent && !isSame(found, wanted)) kept.add(database ?? path)
+      if (hasParent && found?.type === 'directory') directories.add(path)
+    } else if (wanted === undefined) {
+      if (found !== undefined) merge.remove.push(path)
+    } else {
+      const shape = withTasksAccess(wanted, pending.has(path) ? undefined : was, found)
+      if (!isSame(found, shape) || access.some((key) => found?.[key] !== shape[key])) merge.write.set(path, shape)
+      merge.base.set(path, wanted)
+      if (wanted.type === 'directory') directories.add(path)
+    }
+  }
+  return { ...merge, kept: [...kept] }
+}
+
+export function isSame(a: Shape | undefined, b: Shape | undefined): boolean {
+  return a?.type === b?.type && a?.content === b?.content
+}
+
+const access = ['mode', 'uid', 'gid'] as const
+
+/** The entrypoints of many images give the files to their own user. A new version keeps that. */
+function withTasksAccess(wanted: Shape, was: Shape | undefined, found: Shape | undefined): Shape {
+  if (was === undefined || found?.type !== wanted.type) return wanted
+  const pick = (key: (typeof access)[number]): number => (found[key] === was[key] ? wanted : found)[key]
+  return { ...wanted, mode: pick('mode'), uid: pick('uid'), gid: pick('gid') }
+}
+
+/** The files of a database fit only each other. Once a task has changed one of them, all of them stay. */
+function databaseFinder(
+  { base, next, isComplete }: MergeInput,
+  changed: readonly string[],
+): (path: string) => string | undefined {
+  const inUse = ancestorsOf(changed)
+  const marked = [...base.keys(), ...next.keys()].filter((path) => databaseMark.test(path)).map(parentOf)
+  const directories = new Set(marked.filter((path) => !isComplete || inUse.has(path)))
+  const files = new Set(changed.map((path) => path.replace(sidecar, '')))
+  const changedPaths = new Set(changed)
+  return (path) => {
+    for (let at = path; at !== ''; at = parentOf(at)) if (directories.has(at)) return at
+    const file = path.replace(sidecar, '')
+    return files.has(file) && (file !== path || !changedPaths.has(path)) ? file : undefined
+  }
+}
+
+function ancestorsOf(paths: readonly string[]): ReadonlySet<string> {
+  const ancestors = new Set<string>()
+  for (const path of paths) for (let at = parentOf(path); at !== '' && !ancestors.has(at); at = parentOf(at)) ancestors.add(at)
+  return ancestors
+}
+
+/** The paths that a merge must look at if it cannot list the whole copy. Parents come first. */
+export function pathsToLookAt(base: Listing, next: Listing, pending: ReadonlySet<string>): readonly string[] {
+  const differs = (path: string): boolean =>
+    !isSame(base.get(path), next.get(path)) || access.some((key) => base.get(path)?.[key] !== next.get(path)?.[key])
+  const paths = [...[...base.keys(), ...next.keys()].filter(differs), ...pending]
+  const databases = paths.filter((path) => sidecar.test(path) || /\.(?:db|sqlite3?)$/.test(path))
+  const related = databases.flatMap((path) => ['', '-wal', '-journal'].map((suffix) => path.replace(sidecar, '') + suffix))
+  return [...new Set([rootName, ...paths, ...related, ...ancestorsOf(paths)])].sort()
+}
