@@ -176,12 +176,12 @@ t.test('a text is refused if a file of variables, or a variable in such a file, 
   for (const [text, why] of cases) t.match(await problemsOf(load(text, { files, dir: '/srv' })), [{ why }], text)
 })
 
-t.test('a bind mount of a file that came with the text is warned of', async (t) => {
-  const warningsOf = async (source: string) =>
-    (await load(web(`volumes: ["${source}:/a"]`), { files: { 'conf/nginx.conf': '' }, dir: '/srv' })).warnings.map(
-      ({ why }) => why,
-    )
-  for (const source of ['./conf', './conf/nginx.conf'])
-    t.match((await warningsOf(source)).join(), /from the node, not from `files`/)
-  t.notMatch((await warningsOf('./data')).join(), /`files`/)
+t.test('a mount of files that came with the text sends them, and no mount sends anything else', async (t) => {
+  const files = { 'conf/nginx.conf': 'a' }
+  const filesOf = async (source: string, dir?: string) =>
+    (await load(web(`volumes: ["${source}:/a"]`), { files, dir })).paths?.[0]?.files
+  t.same(await filesOf('./conf'), { 'nginx.conf': Buffer.from('a') })
+  t.same(await filesOf('./conf/nginx.conf', '/srv'), Buffer.from('a'))
+  t.equal(await filesOf('./data', '/srv'), null)
+  t.equal(await filesOf('..', '/srv'), null)
 })
