@@ -9,8 +9,13 @@ import type { StackPath } from './loaded-stack.js'
 import type { Place } from './note.js'
 import { type Findings, refuse } from './notes.js'
 import { defined, fieldAt } from './readers.js'
-import type { FileService } from './service.js'
 import { entryOf, isNothing } from './source.js'
+
+interface Sender {
+  readonly name: string
+  readonly field: Field
+  readonly given: { readonly 'x-skein-send'?: boolean; readonly 'x-skein-files'?: string }
+}
 
 /** What the file says about a bind mount, beyond the mount itself. */
 const notes = new WeakMap<Mount, Pick<StackPath, 'send' | 'files'> & { readonly isRelative: boolean }>()
@@ -32,7 +37,7 @@ export function noteBind(
 }
 
 export function pathsOf(
-  { name: service, field, given }: FileService,
+  { name: service, field, given }: Sender,
   mounts: readonly Mount[],
   context: FileContext,
   findings: Findings,

@@ -77,7 +77,8 @@ export function dataOf(spec: ResolvedServiceSpec, service: string, slot: number)
     if (mount.type === 'volume') return isOnNodeDisk(mount) ? [{ name: source, source, isWritten, binds: true }] : none
     if (mount.type === 'bind' && mount.createSource !== true) return none
     const path = posix.resolve(source)
-    return [{ name: `${path}@${scopeOf(spec.task)}${spec.name}.${slot}`, source: path, isWritten, binds: isWritten && !isOneOff }]
+    const name = `${path}@${scopeOf(spec.task)}${spec.name}.${slot}`
+    return [{ name, source: sourceOf(name), isWritten, binds: isWritten && !isOneOff }]
   })
 }
 
@@ -114,14 +115,14 @@ export function isPath(name: string): boolean {
   return name.startsWith('/')
 }
 
-/** The volume's name or the path that a binding stands for. */
-export function sourceOf(name: string): string {
+/** The volume's name or the path in a binding's name. */
+export function namedSourceOf(name: string): string {
   return isPath(name) ? name.slice(0, name.lastIndexOf('@')) : name
 }
 
 /** Where a node has a binding's data: a volume of its engine, or a path. A copy of sent files is bound as a path, but is a volume. */
-export function engineSourceOf(name: string): string {
-  const source = sourceOf(name)
+export function sourceOf(name: string): string {
+  const source = namedSourceOf(name)
   return isCopyPath(source) ? filesVolumeOf(ownerOfData(name), source) : source
 }
 
@@ -152,7 +153,7 @@ function scopeAt(name: string): number {
 
 /** `volume NAME` or `directory PATH`, for messages. */
 export function dataWords(name: string): string {
-  return `${isPath(name) ? 'directory' : 'volume'} ${sourceOf(unscopedData(name))}`
+  return `${isPath(name) ? 'directory' : 'volume'} ${namedSourceOf(unscopedData(name))}`
 }
 
 /** The command that binds the data, ready for a shell. */

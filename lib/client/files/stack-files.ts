@@ -8,7 +8,7 @@ import { copyPathOf, filesLevel } from '../../model/files.js'
 import { findLevel } from '../../model/level.js'
 import type { FilesMount, Mount } from '../../model/mount.js'
 import type { ServiceSpec } from '../../model/service.js'
-import { sourceOf } from '../../model/volume.js'
+import { namedSourceOf } from '../../model/volume.js'
 import type { Workflow } from '../workflow.js'
 import { type Parcel, readParcel, sendParcel, withRemedy } from './parcel.js'
 import { ignoreRemedy, withCode } from './spec-files.js'
@@ -215,7 +215,7 @@ class FilesPlan {
     const isNew = (group: PathGroup): boolean => !isOnNode(group, around) && sentBefore(group, this.#running)?.copy === undefined
     if (!groups.some((group) => group.isWritten && group.send !== false && isNew(group))) return new Set()
     const { items } = await this.#flow.cluster.volumes.list(this.#flow.call)
-    return new Set(items.map(({ name }) => sourceOf(name)))
+    return new Set(items.map(({ name }) => namedSourceOf(name)))
   }
 
   /** A new cluster raises its level by itself, and a write waits for that. */

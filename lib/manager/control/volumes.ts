@@ -7,7 +7,7 @@ import { volumeNameForm } from '../../model/mount.js'
 import { inNamespace, namespaceOf, type Sight, sees } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import { isTerminal } from '../../model/task.js'
-import { dataOf, dataWords, engineSourceOf, isPath, scopedData, sourceOf, unscopedData, volumesOf } from '../../model/volume.js'
+import { dataOf, dataWords, isPath, namedSourceOf, scopedData, sourceOf, unscopedData, volumesOf } from '../../model/volume.js'
 import { findNode } from '../../store/index.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import { refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
@@ -76,7 +76,7 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
       // A copy that stays behind does no harm.
       for (const name of released.slice(0, 1))
-        await world.engines.askAll([node], 'removeVolume', { name: engineSourceOf(name) }, listWithinMs)
+        await world.engines.askAll([node], 'removeVolume', { name: sourceOf(name) }, listWithinMs)
       return null
     },
     'volumes.admit': async (params, context) => {
@@ -97,7 +97,7 @@ export function bindingNamed(view: View, { namespace }: Sight, given: string): s
   const isExact = !isPath(given) || view.volume(name) !== undefined
   const bound = isExact
     ? []
-    : [...view.volumes()].map((each) => each.name).filter((each) => sourceOf(each) === given && isOwn(each))
+    : [...view.volumes()].map((each) => each.name).filter((each) => namedSourceOf(each) === given && isOwn(each))
   if (!isOwn(bound[0] ?? name)) throw noSuchVolume(given, given)
   if (bound.length <= 1) return bound[0] ?? name
   const names = bound.map(unscopedData)
@@ -151,7 +151,7 @@ async function bindingFor(
   const { id: node, name: nodeName } = findNode(store.view(), ref)
   const isKnown = store.view().volume(name) !== undefined || usersByVolume(store.view()).has(name)
   if (!isKnown && !volumeNameForm.test(name)) throw noSuchVolume(name)
-  const [finding] = await engines.ask(node, 'inspectData', { sources: [engineSourceOf(name)] }, listWithinMs)
+  const [finding] = await engines.ask(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)
   const bind = { op: 'volume.bind', name, node, hasData: true } as const
   if (finding === undefined || finding.state === 'missing') {
     if (empty) return { ...bind, awaits: 'creation' }
@@ -174,11 +174,10 @@ async function deleteData(
     const words = `volume ${unscopedData(name)} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used' })
   }
-  const source = engineSourceOf(name)
+  const source = sourceOf(name)
   const view = store.view()
   // Several slots on one node share a copy of sent files, which goes with the last of them.
-  const isShared = (other: string): boolean =>
-    other !== name && engineSourceOf(other) === source && homeOf(view, other)?.node === node
+  const isShared = (other: string): boolean => other !== name && sourceOf(other) === source && homeOf(view, other)?.node === node
   if (isPath(source) || (isPath(name) && [...view.volumes()].some((other) => isShared(other.name)))) return
   const nodes = node === undefined ? copies.map((copy) => copy.node) : [node]
   await Promise.all(nodes.map((each) => engines.ask(each, 'removeVolume', { name: source }, deadlineMs)))
@@ -200,7 +199,7 @@ async function listVolumes({ store, engines }: VolumeWorld): Promise<readonly Vo
   const view = store.view()
   const copies = new Map<string, VolumeCopy[]>([...view.volumes()].map(({ name }) => [name, []]))
   // A copy of sent files is listed under its bindings, if it has any.
-  const ofPaths = new Set([...copies.keys()].filter(isPath).map(engineSourceOf))
+  const ofPaths = new Set([...copies.keys()].filter(isPath).map(sourceOf))
   for (const { node, answer } of answers) {
     for (const { name, driver, mountpoint, labels, isOurs, isOnNodeDisk } of answer.filter((each) => !ofPaths.has(each.name))) {
       const home = homeOf(view, name)

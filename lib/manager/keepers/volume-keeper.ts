@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import type { SlotVolume } from '../../drivers/engine-store.js'
 import { softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
-import { engineSourceOf, isPath, marksLevel, unseenMark } from '../../model/volume.js'
+import { isPath, marksLevel, sourceOf, unseenMark } from '../../model/volume.js'
 import type { Change } from '../../store/changes.js'
 import type { Op } from '../../store/command.js'
 import { boundVolumesOfTask, hasMarks, homeOf } from '../../store/nouns/volume/queries.js'
@@ -108,7 +108,7 @@ export class VolumeKeeper implements Keeper {
     const [starting, running] = [usedIn('starting'), usedIn('running')]
     const due = unmarked.filter(({ name, hasData, awaits }) => (hasData && awaits !== 'creation') || starting.has(name))
     if (due.length === 0) return true
-    const sources = due.map(({ name }) => engineSourceOf(name))
+    const sources = due.map(({ name }) => sourceOf(name))
     const findings = await this.#engines.ask(node, 'inspectData', { sources }, lookUpMs, signal)
     const ops = due.flatMap(({ name }, index): Op[] => {
       const finding = findings[index]

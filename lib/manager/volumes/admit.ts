@@ -7,15 +7,7 @@ import { inNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import { isOneOff } from '../../model/one-off.js'
 import { isTerminal, type Task } from '../../model/task.js'
-import {
-  dataWaitWords,
-  engineSourceOf,
-  isPath,
-  sourceOf,
-  unboundAction,
-  unboundWords,
-  type VolumeBinding,
-} from '../../model/volume.js'
+import { dataWaitWords, isPath, sourceOf, unboundAction, unboundWords, type VolumeBinding } from '../../model/volume.js'
 import { bindingsOfPath } from '../../scheduler/index.js'
 import type { Op } from '../../store/command.js'
 import { boundVolumesOfTask, dataOfTask, hasMarks, homeOf, homesOfTask, lastRunOf } from '../../store/nouns/volume/queries.js'
@@ -48,7 +40,7 @@ export async function admitTask(
   if (task?.node !== ref || node === undefined || isTerminal(task.observed)) return waiting()
   if (homesOfTask(view, task).some((home) => home.node !== ref)) return waiting(displaceOps(view, [task]))
   const mounted = mountedBy(view, task)
-  const sources = mounted.map(({ binding }) => engineSourceOf(binding.name))
+  const sources = mounted.map(({ binding }) => sourceOf(binding.name))
   const isFirstUse = hasMarks(view) && mounted.some(({ binding }) => isSought(binding, task))
   const [findings, answers] = await Promise.all([
     sources.length === 0 ? [] : engines.ask(ref, 'inspectData', { sources }, 2 * lookUpMs),

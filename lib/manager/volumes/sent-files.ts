@@ -5,7 +5,7 @@ import { inNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import { preDeployLabels } from '../../model/one-off.js'
 import { isTerminal, type Task } from '../../model/task.js'
-import { engineSourceOf, isPath } from '../../model/volume.js'
+import { isPath, namedSourceOf, sourceOf } from '../../model/volume.js'
 import type { Op } from '../../store/command.js'
 import { dataOfTask, homeOf } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
@@ -32,9 +32,9 @@ export function keptOps(view: View, task: Task, node: Node, report: Exclude<File
 
 /** The bindings that a drained node gives up, because its copy holds nothing that another node cannot get. */
 export function releasedBindings(view: View, task: Task, node: Node, copy: string): readonly string[] {
-  const own = dataOfTask(view, task).find(({ source }) => source === copyPathOf(copy))
+  const own = dataOfTask(view, task).find(({ name }) => namedSourceOf(name) === copyPathOf(copy))
   if (own === undefined || node.availability !== 'drain') return []
-  const isSame = (name: string): boolean => isPath(name) && engineSourceOf(name) === engineSourceOf(own.name)
+  const isSame = (name: string): boolean => isPath(name) && sourceOf(name) === sourceOf(own.name)
   const isUser = (other: Task): boolean =>
     other.desired === 'running' && !isTerminal(other.observed) && dataOfTask(view, other).some(({ name }) => isSame(name))
   if ([...view.tasksOfNode(node.id)].some(isUser)) return []
