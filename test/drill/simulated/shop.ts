@@ -43,7 +43,9 @@ export async function loadShop(): Promise<void> {
         const text = await readFile(`${shopDir}${basename(path)}`, 'utf8')
         return Buffer.from(text.replaceAll('  app:', `  ${app}:`).replaceAll('  web:', `  ${web}:`))
       }
-      if (!stacks.has(app + web)) stacks.set(app + web, await loadStack(['/srv/shop/compose.yaml'], { read }))
+      if (stacks.has(app + web)) continue
+      // Without its paths, a deploy does not look at the real disk.
+      stacks.set(app + web, { ...(await loadStack(['/srv/shop/compose.yaml'], { read })), paths: [] })
     }
 }
 
