@@ -1,7 +1,10 @@
 /** Images reach three hosts without a registry, and outlive the host that built them. */
 import '../support/short-watch.js'
+import { spawn } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { connect } from '../../lib/index.js'
 import { enterLab, eventually, type TestEngine } from '../support/engine.js'
@@ -46,9 +49,9 @@ t.test('a built image runs on other hosts, and a rollback works after the buildi
   const deploy = async (version: string): Promise<string> => {
     writeFileSync(join(dir, 'version'), version)
     writeFileSync(join(dir, 'Dockerfile'), 'FROM busybox\nCOPY version /\nCMD ["sleep", "1000"]\n')
-    const { code, text } = await cliOf(join(a.dir, 'a'))(`stack deploy -c ${file} shop`)
-    t.equal(code, 0, text)
-    return text
+    const { code, text: said } = await cliOf(join(a.dir, 'a'))(`stack deploy -c ${file} shop`)
+    t.equal(code, 0, code === 0 ? `deploys ${version}` : said)
+    return said
   }
   t.match(await deploy('one'), /image shop_web\S*: [\d.]+ MiB sent/)
   t.match(await deploy('two'), /image shop_web\S*: [\d.]+ KiB sent/, 'only the changed layer travels')
@@ -67,8 +70,20 @@ t.test('a built image runs on other hosts, and a rollback works after the buildi
   await eventually('the lost copies are made again', async () => (await laptop.images.list()).items[0]?.copies === 2)
 })
 
+async function addForeignImage(): Promise<void> {
+  if (await b.hasContainerdStore()) return await b.importBusybox('foreign', { platform: 'linux/s390x' })
+  // An import by Docker 20.10 ignores the architecture.
+  const root = lab.dir()
+  const rootfs = { type: 'layers', diff_ids: [`sha256:${createHash('sha256').update(Buffer.alloc(1024)).digest('hex')}`] }
+  const manifest = [{ Config: 'config.json', RepoTags: ['foreign:latest'], Layers: ['layer.tar'] }]
+  writeFileSync(join(root, 'layer.tar'), Buffer.alloc(1024))
+  writeFileSync(join(root, 'config.json'), JSON.stringify({ os: 'linux', architecture: 's390x', config: {}, rootfs }))
+  writeFileSync(join(root, 'manifest.json'), JSON.stringify(manifest))
+  await text(await b.docker.loadImage(spawn('tar', ['-C', root, '-c', 'layer.tar', 'config.json', 'manifest.json']).stdout))
+}
+
 t.test('a client that is no peer pushes an image into its namespace, unless its platform is wrong', async (t) => {
-  await b.importBusybox('foreign', { platform: 'linux/s390x' })
+  await addForeignImage()
   t.match(await skein(`image push foreign --docker ${b.socket}`), { text: /wrong platform: it is built for linux\/s390x/ })
 
   await b.importBusybox('tool:1', { files: { '/version': 'pushed' } })
