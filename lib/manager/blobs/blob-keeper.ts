@@ -54,7 +54,10 @@ export class BlobKeeper implements Keeper {
   start(): void {
     const { store } = this.#world
     const gather = (): void => void (this.#isActive && this.#schedule(gatherMs))
-    this.#undo = [store.onWrite(['blob'], () => this.#schedule(0)), store.onWrite(['node', 'service', 'spec', 'imageTag'], gather)]
+    this.#undo = [
+      store.onWrite(['blob'], () => this.#schedule(0)),
+      store.onWrite(['node', 'service', 'spec', 'imageTag'], gather),
+    ]
     if (store.view().blobCount() > 0) this.#schedule(0)
   }
 

@@ -1,7 +1,8 @@
 /** Decides which nodes hold which blobs, and what is collected. Pure. */
-import { inNamespace } from '../../model/namespace.js'
+
 import { blobsLevel, type StoredBlob } from '../../model/blob.js'
 import { softwareOf } from '../../model/level.js'
+import { inNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import type { Op } from '../../store/command.js'
 import { missingSinceRestore, neededBlobs, withLayers } from '../../store/nouns/blob/queries.js'

@@ -1,9 +1,9 @@
-import { inNamespace } from '../../model/namespace.js'
 import { createHash, type Hash } from 'node:crypto'
 import { isOneOf, SkeinError } from '../../base/errors.js'
 import { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealPiece } from '../../blobs/index.js'
 import { shelfOf } from '../../contract/peers/shelf.js'
 import type { StoredBlob } from '../../model/blob.js'
+import { inNamespace } from '../../model/namespace.js'
 import { missingBlob } from '../../store/nouns/blob/ops.js'
 import { blobKey } from '../../store/nouns/blob/rows.js'
 import { liveHolders } from './placement.js'
@@ -121,7 +121,8 @@ export class Uploads {
   async #ask(node: string, request: Parameters<BlobWorld['askShelf']>[1]): Promise<void> {
     await this.#world.askShelf(node, request, this.#signal).catch((error: unknown) => {
       // The caller goes on with the next leader.
-      if (this.#signal.aborted) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager no longer leads', { leader: undefined })
+      if (this.#signal.aborted)
+        throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager no longer leads', { leader: undefined })
       ofNode(this.#world.store.view(), node)(error)
     })
   }

@@ -32,7 +32,11 @@ export function locate(view: View, blob: StoredBlob, reader: string, openSecret:
   const live = liveHolders(view, blob)
   if (file === undefined || live.length === 0) {
     const names = blob.holders.flatMap((id) => view.node(id)?.name ?? [])
-    const why = blob.isRestored ? 'the backup did not hold it' : names.length > 0 ? `${names.join(' and ')} had it` : 'it was lost'
+    const why = blob.isRestored
+      ? 'the backup did not hold it'
+      : names.length > 0
+        ? `${names.join(' and ')} had it`
+        : 'it was lost'
     const words = `blob ${shortDigest(digest)} is on no node that is up: ${why}; deploy or push it again`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'blob' })
   }
@@ -46,6 +50,8 @@ export function locate(view: View, blob: StoredBlob, reader: string, openSecret:
 export function ofNode(view: View, node: string): (cause: unknown) => never {
   const name = view.node(node)?.name ?? node
   return (cause) => {
-    throw cause instanceof SkeinError ? new SkeinError(cause.code, `node ${name}: ${cause.message}`, cause.detail, { cause }) : cause
+    throw cause instanceof SkeinError
+      ? new SkeinError(cause.code, `node ${name}: ${cause.message}`, cause.detail, { cause })
+      : cause
   }
 }

@@ -1,6 +1,5 @@
 /** The operations on blobs, and on the tags of the built-in registry. Pure. */
 
-import { refuseOverQuota } from '../namespace/quotas.js'
 import { SkeinError } from '../../../base/errors.js'
 import { blobReservedMs, blobsMax, type StoredBlob, shortDigest } from '../../../model/blob.js'
 import { inNamespace } from '../../../model/namespace.js'
@@ -8,6 +7,7 @@ import { array, boolean, bytes, natural, optional, string } from '../../../wire/
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
+import { refuseOverQuota } from '../namespace/quotas.js'
 import { neededBlobs, withLayers } from './queries.js'
 import { blobKey } from './rows.js'
 
