@@ -162,7 +162,7 @@ async function put({ engine, container, at, signal }: CopyPlace, entries: AsyncI
  */
 async function remove(place: CopyPlace, path: string): Promise<void> {
   const entry = { path, type: 'hard-link', link: 'nothing', mode: 0, sizeBytes: 0, modifiedMs: 0 } as const
-  await put(place, [headerOf(entry)]).catch(ignoring(500))
+  await put(place, [headerOf(entry)]).catch(ignoring(404, 500))
   for await (const _entry of entriesAt(place, path)) throw new Error(`the engine did not remove ${shownPath(path)}`)
 }
 
