@@ -7,7 +7,7 @@ import { createReadStream } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { messageOf } from '../base/errors.js'
+import { isSkeinError, messageOf } from '../base/errors.js'
 import { limited } from '../base/limited.js'
 import type { AssignedTask } from '../contract/peers/session.js'
 import type { DriverHost } from '../drivers/driver.js'
@@ -100,6 +100,7 @@ export class TaskFolders {
       await writeFile(join(at, parts.unpacked), '')
     } catch (cause) {
       await rm(at, { recursive: true, force: true })
+      if (isSkeinError(cause, 'ERR_SKEIN_BAD_MESSAGE')) throw new Error(`task.files: ${cause.message}`, { cause })
       if ((cause as NodeJS.ErrnoException).code !== 'ENOSPC') throw cause
       throw new Error(`task.files: the disk of ${this.#root} is full; free space on this node`, { cause })
     } finally {
