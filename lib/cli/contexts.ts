@@ -88,6 +88,9 @@ export function chosenContext(
   if (flags.context === undefined && (SKEIN_CONNECT || SKEIN_DIR)) return undefined
   const [all, named] = [readContexts(place), flags.context ?? SKEIN_CONTEXT]
   const name = named ?? all.current
+  // A job whose secret is missing must not act with whatever key the machine remembers.
+  if (name !== undefined && flags.context === undefined && SKEIN_CONNECT === '')
+    throw invalid(`SKEIN_CONNECT is set and empty; give it a key, or unset it to use the context ${checkContextName(name)}`)
   return name === undefined ? undefined : { ...findContext(all, name), isImplied: named === undefined }
 }
 

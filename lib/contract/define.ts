@@ -26,6 +26,8 @@ interface Common<Schema, Params, Result> {
    * - `refusals`: only calls that the caller may not make.
    */
   readonly audit?: Auditing | { choose(params: Params): Auditing }
+  /** The parameter that names the namespace in whose trail the entry lies. Default: the namespace of the call. */
+  readonly auditedIn?: keyof Params & string
   /** The level of the first release that answers it. The operations that it writes have levels of their own. */
   readonly level: number
   /** Default `other`. A call in the lane `upkeep` also overtakes the link's queue, which large writes may fill for seconds. */

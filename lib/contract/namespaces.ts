@@ -108,6 +108,7 @@ export const namespaceVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'clusterAdmin',
+    auditedIn: 'name',
     level: 5,
   }),
   'namespaces.get': verb({
@@ -140,6 +141,7 @@ export const namespaceVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'clusterAdmin',
+    auditedIn: 'name',
     level: 5,
   }),
   'namespaces.check': verb({
@@ -165,6 +167,7 @@ export const namespaceVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'clusterAdmin',
+    auditedIn: 'name',
     level: 5,
   }),
 }

@@ -48,7 +48,11 @@ t.test('the trail has changes, exec and refusals that came through a follower, a
     texts,
   )
   t.notMatch(JSON.stringify(entries), 'hunter2')
-  t.match(await trail(operator.namespace('shop')), { length: 1, 0: { from: '127.0.0.1', outcome: 'allowed', namespace: 'shop' } })
+  t.match(await trail(operator.namespace('shop')), {
+    length: 2,
+    0: { action: 'namespaces.create' },
+    1: { from: '127.0.0.1', outcome: 'allowed', namespace: 'shop' },
+  })
   await t.rejects(trail(app), { code: 'ERR_SKEIN_FORBIDDEN' })
   for (const { id } of entries) t.equal((await followed.next()).value.id, id)
 

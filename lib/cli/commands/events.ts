@@ -16,7 +16,7 @@ export function addHistoryCommands(program: Command, act: Act): void {
     .action(act(showEvents))
   addSharedOptions(program.command('audit').description('who changed what, and from where; also refusals and exec'))
     .option('--since <when>', 'only entries since, as 10m or 2026-01-31T12:00:00Z')
-    .option('-f, --follow', 'go on with new entries until interrupted; with --format json, one object a line')
+    .option('-f, --follow', 'go on with new entries until interrupted; with --format jsonl, one object a line')
     .addOption(allNamespacesOption().hideHelp())
     .action(act(showAudit))
 }

@@ -1,7 +1,7 @@
 /** A manager's part in the audit trail. Nothing is recorded below `auditLevel`. */
 import { nanoid } from 'nanoid'
 import type { StreamHead } from '../../contract/call.js'
-import type { AnyVerb } from '../../contract/control.js'
+import { type AnyVerb, traitsOf } from '../../contract/control.js'
 import type { Principal } from '../../contract/principal.js'
 import { type AuditFacts, auditLevel } from '../../model/audit.js'
 import { levelOf } from '../../model/level.js'
@@ -32,7 +32,9 @@ export class Auditor {
   /** The entry that the call's commands carry. A node that drains itself leaves an event, and no entry. */
   entryOfChange(verb: AnyVerb, params: unknown, { principal, namespace }: Caller): AuditFacts | undefined {
     if (auditingOf(verb, params) !== 'changes' || principal.node !== undefined) return undefined
-    return describeCall(this.#world.view(), verb, params, principal, namespace)
+    const { auditedIn } = traitsOf(verb)
+    const where = auditedIn === undefined ? namespace : String((params as Record<string, unknown>)[auditedIn])
+    return describeCall(this.#world.view(), verb, params, principal, where)
   }
 
   /** Stores the entry of a verb that is `always` recorded. If that fails, the call must not begin. Undefined for other verbs. */

@@ -1,6 +1,7 @@
 /** The verbs that ask the nodes' proxies. They write nothing to the log. */
 
 import { SkeinError } from '../../base/errors.js'
+import { homeOf } from '../../contract/principal.js'
 import type { routeVerbs } from '../../contract/routes.js'
 import { isReachable } from '../../model/port.js'
 import { type Task, taskId } from '../../model/task.js'
@@ -8,7 +9,7 @@ import { targetOf } from '../../model/url-target.js'
 import { findService } from '../../store/index.js'
 import { within } from '../../store/within.js'
 import { certificateWorld } from '../http/certificates.js'
-import type { Handlers } from './handlers.js'
+import type { CallContext, Handlers } from './handlers.js'
 import { taskHandlers } from './tasks.js'
 import type { ControlWorld } from './world.js'
 
@@ -26,7 +27,10 @@ export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeV
       const missed = answers.filter(({ node, problem }) => problem !== undefined && node.state !== 'down')
       return { service: spec.name, unconfirmed: missed.map(({ node }) => node.name) }
     },
-    'routes.why': async ({ url, addresses }, context) => {
+    'routes.why': async ({ url, addresses }, given) => {
+      // A URL names no namespace, so the cluster's admin follows it into any.
+      const isWide = given.isNamespaceNamed !== true && homeOf(given.principal) === undefined
+      const context: CallContext = isWide ? { ...given, seesAll: true } : given
       const { walkUrl } = await import('../http/walk-url.js')
       const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) }, context)).text
       const steps = await walkUrl(

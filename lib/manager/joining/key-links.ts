@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { parseHostPort } from '../../base/host-port.js'
 import { holderOf, hourOf, idOfKey, type KeyAnchor, type KeyHolder, labelOfKey } from '../../model/access-key.js'
-import { inNamespace } from '../../model/namespace.js'
+import { inNamespace, namespaceOf } from '../../model/namespace.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { chainToAnchor, type KeyDesk, serverNameOfPin, trustOf } from '../../security/index.js'
 import { refusalOfKey, unknownKey } from '../../store/nouns/access-key/queries.js'
@@ -100,7 +100,11 @@ export class KeyLinks implements KeyDesk {
     if (key === undefined) return
     const from = parseHostPort(remote)?.host ?? remote
     const facts = { by: labelOfKey(key), from, action: 'connect', name: '', detail: detail.reason, error: code }
-    void this.#world.control.audit.refused({ ...facts, ...inNamespace(key.namespace) })
+    // A later namespace of the same name must not learn of its predecessor's keys.
+    const view = this.#world.view()
+    const isFormer =
+      (view.revokedKey(key.id)?.revokedAtMs ?? Number.POSITIVE_INFINITY) <= (view.namespace(namespaceOf(key))?.createdAtMs ?? 0)
+    void this.#world.control.audit.refused({ ...facts, ...(!isFormer && inNamespace(key.namespace)) })
   }
 
   #look(): void {
