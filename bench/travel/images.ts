@@ -13,6 +13,7 @@ import { atMost, median, type Row, timesRival } from '../report.js'
 
 const registry = `${labAddress}:5443`
 const command = ['sleep', '1000']
+const nameOf = (image: string): string => image.replace(':', '-')
 
 export async function imageRows(lab: Lab, megabytes: number, runs: number): Promise<readonly Row[]> {
   const laptop = await lab.startEngine()
@@ -25,16 +26,15 @@ export async function imageRows(lab: Lab, megabytes: number, runs: number): Prom
 
   async function throughSkein(image: string): Promise<void> {
     await cluster.images.push(image, { socket: laptop.socket })
-    const spec = { name: 'app', mode: 'global', task: { image, command, stopGraceMs: 0 } } as const
+    const name = nameOf(image)
+    const spec = { name, mode: 'global', task: { image, command, stopGraceMs: 0 } } as const
     await cluster.services.create(spec)
-    await eventually('three tasks run', async () => (await cluster.services.get('app')).running === 3)
+    await eventually('three tasks run', async () => (await cluster.services.get(name)).running === 3)
   }
-  const removeService = () => cluster.services.remove('app', { wait: true, deadlineMs: 120_000 })
 
   try {
     // The first container of a node also sets up its network.
     await throughSkein('busybox')
-    await removeService()
     await eventually('all three vote', async () => (await cluster.clusterStatus()).quorum.voters === 3)
     const { term } = await cluster.clusterStatus()
     const pids = (await cluster.nodes.list()).items.map(({ description }) => description?.pid ?? 0)
@@ -47,13 +47,15 @@ export async function imageRows(lab: Lab, megabytes: number, runs: number): Prom
     for (let run = 0; run < runs; run++) {
       await build(lab, laptop, 'busybox', 'app:1', megabytes)
       ours.push(await secondsOf(() => throughSkein('app:1')))
-      await removeService()
       await build(lab, laptop, 'app:1', 'app:2', 1)
       const before = receivedMegabytes()
       await throughSkein('app:2')
       changes.push(Math.max(...receivedMegabytes().map((after, at) => after - (before[at] ?? 0))))
-      await removeService()
-      for (const image of ['app:1', 'app:2']) await cluster.images.remove(image)
+      // Only now, because a node removes the layers that no service needs.
+      for (const image of ['app:1', 'app:2']) {
+        await cluster.services.remove(nameOf(image), { wait: true, deadlineMs: 120_000 })
+        await cluster.images.remove(image)
+      }
       await build(lab, laptop, 'busybox', `${registry}/app:${run}`, megabytes)
       theirs.push(await secondsOf(() => throughRegistry(laptop, engines, `${registry}/app:${run}`)))
     }
