@@ -1,0 +1,112 @@
+/** Writes the changes of a first pass as a tar archive. Sparse files use GNU's format 1.0, which GNU tar and bsdtar read. */
+import { createHash } from 'node:crypto'
+import { type Change, type Entry, type Extent, Refusal, zeroBlock } from './mirror/changes.js'
+import { archiveEnd, headerOf, paddingOf } from './tar.js'
+
+/** An interrupted export is compared and continued in pieces of this size. */
+export const exportPieceBytes = 1024 * 1024
+export const pieceDigestBytes = 16
+
+export function pieceDigestOf(piece: Uint8Array): Buffer {
+  return createHash('sha256').update(piece).digest().subarray(0, pieceDigestBytes)
+}
+
+/**
+ * The archive as `data` at its positions, with `progress`, and an `end` that has its size.
+ * @param have The digests of the pieces that the reader has already. Those pieces are left out.
+ */
+export async function* tarOf(changes: AsyncIterable<Change> | Iterable<Change>, have: Uint8Array): AsyncGenerator<Change> {
+  const piece = Buffer.allocUnsafe(exportPieceBytes)
+  let [at, filled, changedBytes] = [0, 0, 0]
+  function* flush(): Generator<Change> {
+    const bytes = piece.subarray(0, filled)
+    const from = (at / exportPieceBytes) * pieceDigestBytes
+    if (from >= have.length || !pieceDigestOf(bytes).equals(have.subarray(from, from + pieceDigestBytes))) {
+      changedBytes += filled
+      yield { type: 'data', at, bytes: Buffer.from(bytes) }
+    }
+    at += filled
+    filled = 0
+  }
+  for await (const part of partsOf(changes)) {
+    if (!Buffer.isBuffer(part)) yield part
+    else
+      for (let from = 0; from < part.length; ) {
+        const count = part.copy(piece, filled, from)
+        from += count
+        filled += count
+        if (filled === exportPieceBytes) yield* flush()
+      }
+  }
+  if (filled > 0) yield* flush()
+  yield { type: 'end', totalBytes: at, changedBytes }
+}
+
+async function* partsOf(changes: AsyncIterable<Change> | Iterable<Change>): AsyncGenerator<Buffer | Change> {
+  let content: Content | undefined
+  for await (const change of changes) {
+    if (change.type === 'progress') yield change
+    if (change.type === 'data') yield* content?.write(change.at, change.bytes) ?? []
+    if (change.type !== 'entry') continue
+    yield* content?.end() ?? []
+    const { entry, extents } = change
+    content = new Content(extents ?? [[0, entry.sizeBytes]])
+    yield headOf(entry, extents)
+  }
+  yield* content?.end() ?? []
+  yield archiveEnd
+}
+
+function headOf(entry: Entry, extents: readonly Extent[] | undefined): Buffer {
+  const { type, modifiedUs, sizeBytes } = entry
+  if (!entry.path.includes('/') && type !== 'directory') throw new Refusal('the path is a single file, which needs no archive; copy it')
+  const relative = (path: string): string => path.replace(/^\d+/, '.')
+  const path = relative(entry.path) + (type === 'directory' ? '/' : '')
+  const link = type === 'hard-link' ? relative(entry.link) : entry.link
+  const more = modifiedUs % 1e6 === 0 && modifiedUs >= 0 ? {} : { mtime: (modifiedUs / 1e6).toFixed(6) }
+  const plain = { ...entry, path, link, modifiedMs: modifiedUs / 1000, more }
+  if (extents === undefined) return headerOf(plain)
+  const map = Buffer.from(`${[extents.length + 1, ...extents.flat(), sizeBytes, 0].join('\n')}\n`)
+  const padding = paddingOf(map.length)
+  const sparse = { major: '1', minor: '0', name: path, realsize: String(sizeBytes) }
+  const header = headerOf({
+    ...plain,
+    path: `./GNUSparseFile.0/${path.replace(/.*\/|[^!-~]/gs, '').slice(0, 80)}`,
+    sizeBytes: extents.reduce((sum, [, bytes]) => sum + bytes, map.length + padding.length),
+    more: { ...more, ...Object.fromEntries(Object.entries(sparse).map(([key, value]) => [`GNU.sparse.${key}`, value])) },
+  })
+  return Buffer.concat([header, map, padding])
+}
+
+/** Yields exactly the bytes that the header has announced, also if the file changes meanwhile. */
+class Content {
+  readonly #extents: readonly Extent[]
+  #index = 0
+  #at = 0
+
+  constructor(extents: readonly Extent[]) {
+    this.#extents = extents
+  }
+
+  /** Extents begin and end at the edges of blocks. */
+  *write(at: number, bytes: Buffer): Generator<Buffer> {
+    yield* this.#zerosUpTo(at)
+    if (at < (this.#extents[this.#index]?.[0] ?? Number.POSITIVE_INFINITY)) return
+    this.#at = at + bytes.length
+    yield bytes
+  }
+
+  *end(): Generator<Buffer> {
+    yield* this.#zerosUpTo(Number.POSITIVE_INFINITY)
+    yield paddingOf(this.#extents.reduce((sum, [, bytes]) => sum + bytes, 0))
+  }
+
+  *#zerosUpTo(position: number): Generator<Buffer> {
+    for (; this.#index < this.#extents.length; this.#index++) {
+      const [from, sizeBytes] = this.#extents[this.#index] as Extent
+      const end = Math.min(position, from + sizeBytes)
+      for (let at = Math.max(this.#at, from); at < end; at += zeroBlock.length) yield zeroBlock.subarray(0, end - at)
+      if (position < from + sizeBytes) return
+    }
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * The messages between the two ends of a mirror, and their frames. This folder is mounted into the mover's container, so it imports
+ * nothing but Node's own modules.
+ */
+
+/** Files are compared and sent in blocks. Smaller blocks need more memory for digests, and larger ones resend more unchanged data. */
+export const mirrorBlockBytes = 128 * 1024
+export const zeroBlock = Buffer.alloc(mirrorBlockBytes)
+
+/** A stretch of a sparse file that is not a hole. */
+export type Extent = readonly [at: number, sizeBytes: number]
+
+export interface Entry {
+  /** The index of a root, then the names below it. One character for each byte, because a name need not be UTF-8. */
+  readonly path: string
+  readonly type: 'file' | 'directory' | 'link' | 'hard-link' | 'pipe'
+  readonly mode: number
+  readonly uid: number
+  readonly gid: number
+  /** Microseconds, which is what Node can set. */
+  readonly modifiedUs: number
+  readonly sizeBytes: number
+  /** The text of a link, or the path of the file that a hard link shares. */
+  readonly link: string
+  readonly isSparse: boolean
+}
+
+export type Change =
+  /** Begins an inventory. The digests that follow depend on the key. */
+  | { readonly type: 'key'; readonly key: string }
+  | { readonly type: 'digests'; readonly blocks: readonly (readonly [index: number, digest: string])[] }
+  /** `isNew`: what the receiver has at the path is of no use. */
+  | { readonly type: 'entry'; readonly entry: Entry; readonly isNew?: boolean; readonly extents?: readonly Extent[] }
+  /** Belongs to the last entry. */
+  | { readonly type: 'data'; readonly at: number; readonly bytes: Buffer }
+  | { readonly type: 'remove'; readonly path: string }
+  | { readonly type: 'progress'; readonly doneBytes: number; readonly totalBytes: number }
+  /** A stream without it was cut off. */
+  | { readonly type: 'end'; readonly totalBytes: number; readonly changedBytes: number }
+  | { readonly type: 'refusal'; readonly why: string }
+
+/** An error that another attempt would meet again. */
+export class Refusal extends Error {
+  override readonly name = 'Refusal'
+}
+
+const headBytes = 12
+/** The largest frame is the map of a file with very many holes. */
+const frameBytesMax = 16 * 1024 * 1024
+const batchBytes = 64 * 1024
+
+/** A frame is its length, the position of its data or -1 for JSON, and the payload. */
+export function frameOf(change: Change): Buffer {
+  const payload = change.type === 'data' ? change.bytes : Buffer.from(JSON.stringify(change))
+  const frame = Buffer.allocUnsafe(headBytes + payload.length)
+  frame.writeUInt32BE(payload.length)
+  frame.writeDoubleBE(change.type === 'data' ? change.at : -1, 4)
+  payload.copy(frame, headBytes)
+  return frame
+}
+
+/** Gathers small frames. Progress is passed on at once. */
+export async function* framesOf(changes: Iterable<Change> | AsyncIterable<Change>, leastBytes = batchBytes): AsyncGenerator<Buffer> {
+  let held: Buffer[] = []
+  let bytes = 0
+  for await (const change of changes) {
+    const frame = frameOf(change)
+    held.push(frame)
+    bytes += frame.length
+    if (bytes < leastBytes && change.type !== 'progress') continue
+    yield held.length === 1 ? frame : Buffer.concat(held)
+    held = []
+    bytes = 0
+  }
+  if (bytes > 0) yield Buffer.concat(held)
+}
+
+/** Reads to the end of the stream. @throws {Refusal} that of the other end, or for a malformed frame */
+export async function* changesIn(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Change> {
+  let held: Buffer[] = []
+  let [bytes, needed, hasEnded] = [0, headBytes, false]
+  for await (const chunk of chunks) {
+    held.push(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))
+    bytes += chunk.length
+    if (bytes < needed) continue
+    let rest = held.length === 1 ? (held[0] as Buffer) : Buffer.concat(held)
+    for (;;) {
+      needed = headBytes + (rest.length < headBytes ? 0 : rest.readUInt32BE())
+      if (needed > frameBytesMax) throw new Refusal('a message of the transfer is too long')
+      if (rest.length < needed) break
+      const change = changeOf(rest.readDoubleBE(4), rest.subarray(headBytes, needed))
+      if (change.type === 'refusal') throw new Refusal(String(change.why))
+      hasEnded = change.type === 'end'
+      yield change
+      rest = rest.subarray(needed)
+    }
+    held = rest.length === 0 ? [] : [rest]
+    bytes = rest.length
+  }
+  if (!hasEnded || bytes > 0) throw new Error('the transfer was cut off')
+}
+
+function changeOf(at: number, payload: Buffer): Change {
+  if (Number.isSafeInteger(at) && at >= 0) return { type: 'data', at, bytes: payload }
+  try {
+    const change = JSON.parse(payload.toString()) as Change
+    if (typeof change.type === 'string' && change.type !== 'data') return change
+  } catch {
+    // refused below
+  }
+  throw new Refusal('a message of the transfer is malformed')
+}
+
+export function isZero(bytes: Buffer): boolean {
+  return bytes === zeroBlock || bytes.equals(zeroBlock.subarray(0, bytes.length))
+}
+
+export function parentOf(path: string): string {
+  return path.slice(0, Math.max(0, path.lastIndexOf('/')))
+}
+
+/** A path for messages. */
+export function shownPath(path: string): string {
+  return JSON.stringify(Buffer.from(path.replace(/^\d+/, '.').slice(0, 200), 'latin1').toString())
+}

@@ -1,0 +1,29 @@
+/** What a peer may ask of a mover, and where the mover's program lies. */
+import { fileURLToPath } from 'node:url'
+import type { SendOptions } from './send.js'
+
+export type MoverCommand =
+  /** The mover ends when this connection does. */
+  | { readonly type: 'hold' }
+  /** Answers with JSON: a `RootLook` for each root. */
+  | { readonly type: 'look' }
+  /** Deletes the roots. */
+  | { readonly type: 'clear' }
+  | { readonly type: 'list' }
+  | { readonly type: 'receive'; readonly bytesMax?: number | undefined }
+  /** Takes a receiver's inventory. */
+  | { readonly type: 'learn' }
+  | ({ readonly type: 'send' } & SendOptions)
+
+export interface RootLook {
+  readonly state: 'missing' | 'empty' | 'data'
+  /** Equal on two nodes that see the same directory. */
+  readonly identity: string
+}
+
+/** A command is one line of JSON, padded to this length. */
+export const commandBytes = 256
+
+export function moverProgram(): string {
+  return fileURLToPath(import.meta.url).replace(/[^\\/]*$/, 'skein-mover.js')
+}

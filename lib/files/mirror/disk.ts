@@ -1,0 +1,119 @@
+/** The receiver's disk: keeps it from running full, and makes what was written durable. */
+import { lstatSync, readdirSync, rmdirSync, statfsSync, unlinkSync } from 'node:fs'
+import { open } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { Refusal } from './changes.js'
+import { bytesOf, syncFileSystem } from './walk.js'
+
+const mebibyte = 1024 * 1024
+/** The disk may also hold the peer's log and other tasks' data. This much stays free, or a twentieth of a small disk. */
+const reserveBytes = 256 * mebibyte
+const checkEveryBytes = 2 * mebibyte
+/** Writing out begins while data still arrives, so that little is left for the end of a pass. */
+const flushEveryBytes = 64 * mebibyte
+/** Above this, one sync of the file system is quicker than one for each file. Below it, the pass does not wait for others' data. */
+const singleSyncsMax = 500
+const syncsAtOnce = 16
+
+export class Disk {
+  readonly #roots: readonly string[]
+  /** Paths with one character for each byte. */
+  readonly #unsynced = new Set<string>()
+  #uncheckedBytes = 0
+  #unflushedBytes = 0
+  #flushing: Promise<void> | undefined
+  #flushError: unknown
+
+  constructor(roots: readonly string[]) {
+    this.#roots = roots
+  }
+
+  /** @throws {Refusal} */
+  demand(bytes: number, paths = this.#roots.map(nearestOf)): void {
+    const free = paths.map((path) => {
+      const { bavail, blocks, bsize } = statfsSync(path)
+      return Math.max(0, bavail * bsize - Math.min(reserveBytes, (blocks * bsize) / 20))
+    })
+    if (bytes <= Math.max(...free)) return
+    const [needed, left] = [Math.ceil(bytes / mebibyte), Math.floor(Math.max(...free) / mebibyte)]
+    throw new Refusal(`the disk is full: ${needed} MiB more are needed, and ${left} MiB can be used; free some space there`)
+  }
+
+  touched(path: string): void {
+    this.#unsynced.add(path)
+  }
+
+  forget(path: string): void {
+    this.#unsynced.delete(path)
+  }
+
+  /** Called before each write. @throws {Refusal} */
+  writes(path: string, bytes: number): void {
+    this.#uncheckedBytes += bytes
+    this.#unflushedBytes += bytes
+    if (this.#uncheckedBytes >= checkEveryBytes) {
+      this.demand(this.#uncheckedBytes, [bytesOf(path)])
+      this.#uncheckedBytes = 0
+    }
+    if (this.#unflushedBytes < flushEveryBytes || this.#flushing !== undefined) return
+    this.#unflushedBytes = 0
+    // The kernel reports a failed write only once.
+    this.#flushing = syncEach([...this.#unsynced].slice(-singleSyncsMax))
+      .catch((error: unknown) => {
+        this.#flushError = error
+      })
+      .then(() => {
+        this.#flushing = undefined
+      })
+  }
+
+  async sync(): Promise<void> {
+    await this.#flushing
+    if (this.#flushError !== undefined) throw this.#flushError
+    const isSynced = this.#unsynced.size > singleSyncsMax && this.#roots.every(syncFileSystem)
+    if (!isSynced) await syncEach([...this.#unsynced])
+    this.#unsynced.clear()
+  }
+}
+
+function nearestOf(root: string): string | Buffer {
+  return lstatSync(root, { throwIfNoEntry: false }) === undefined ? dirname(root) : root
+}
+
+async function syncEach(paths: string[]): Promise<void> {
+  const work = async (): Promise<void> => {
+    for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
+      // Opening a link or a pipe would follow it or block. Their directories are synced instead.
+      const stats = lstatIn(path)
+      if (!stats?.isFile() && !stats?.isDirectory()) continue
+      const file = await open(bytesOf(path), 'r').catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ENOENT') throw error
+      })
+      await file?.sync().finally(() => file.close())
+    }
+  }
+  await Promise.all(Array.from({ length: syncsAtOnce }, work))
+}
+
+export function lstatIn(path: string) {
+  try {
+    return lstatSync(bytesOf(path), { bigint: true, throwIfNoEntry: false })
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOTDIR') return undefined
+    throw error
+  }
+}
+
+/** Follows no link. A mount point is emptied and stays. */
+export function removeTree(path: string): void {
+  const stats = lstatIn(path)
+  if (stats === undefined) return
+  const at = bytesOf(path)
+  if (!stats.isDirectory()) return unlinkSync(at)
+  for (const name of readdirSync(at, 'latin1')) removeTree(`${path}/${name}`)
+  try {
+    rmdirSync(at)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EBUSY') throw error
+  }
+}

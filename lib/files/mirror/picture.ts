@@ -1,0 +1,106 @@
+/** What a sender knows of the receiver's files. It turns the sender's files into the changes that the receiver lacks. No I/O. */
+import { createCipheriv, randomBytes } from 'node:crypto'
+import { type Change, type Entry, isZero, mirrorBlockBytes } from './changes.js'
+
+interface Known {
+  readonly entry: Entry
+  /** By block. A block of zeros has none. */
+  readonly digests: Map<number, string>
+  /** The last pass that met the path. */
+  pass: number
+  /** While the sender's file has this signature, its content is that of `digests`. */
+  signature?: string | undefined
+}
+
+const nonce = Buffer.alloc(12)
+
+/**
+ * GMAC, which is several times as fast as a cryptographic hash. Whoever writes the files sees neither the random key nor a digest,
+ * and so cannot make two blocks collide. @see NIST SP 800-38D
+ */
+export function digestOf(key: Buffer, block: Buffer): string | undefined {
+  if (isZero(block)) return undefined
+  const cipher = createCipheriv('aes-128-gcm', key, nonce).setAAD(block)
+  cipher.final()
+  return cipher.getAuthTag().toString('base64')
+}
+
+export class Picture {
+  readonly #known = new Map<string, Known>()
+  #key = randomBytes(16)
+  #pass = 1
+  #file: { readonly known: Known; readonly hadBytes: number; isAnnounced: boolean } | undefined
+  #changedBytes = 0
+
+  /** A picture of the files that an inventory lists. */
+  static async of(inventory: AsyncIterable<Change> | Iterable<Change>): Promise<Picture> {
+    const picture = new Picture()
+    let digests = new Map<number, string>()
+    for await (const change of inventory) {
+      if (change.type === 'key') picture.#key = Buffer.from(change.key, 'hex')
+      if (change.type === 'digests') for (const [index, digest] of change.blocks) digests.set(index, digest)
+      if (change.type !== 'entry') continue
+      digests = new Map()
+      picture.#known.set(change.entry.path, { entry: change.entry, digests, pass: 0 })
+    }
+    return picture
+  }
+
+  /** True if the file need not be read. It then counts as met. */
+  isUnchanged({ path, type }: Entry, signature: string | undefined): boolean {
+    const known = this.#known.get(path)
+    if (signature === undefined || known?.signature !== signature || known.entry.type !== type) return false
+    known.pass = this.#pass
+    return true
+  }
+
+  /** Parents come before their children. Every block of a file must follow. */
+  enter(entry: Entry, signature?: string): readonly Change[] {
+    const was = this.#known.get(entry.path)
+    // An archive may name a file twice, and the first may have got hard links.
+    const isKept = was?.entry.type === entry.type && (was.pass < this.#pass || entry.type === 'directory')
+    const known = { entry, digests: isKept ? was.digests : new Map<number, string>(), pass: this.#pass, signature }
+    if (isKept && was.entry.sizeBytes > entry.sizeBytes)
+      for (const index of known.digests.keys()) if (index * mirrorBlockBytes >= entry.sizeBytes) known.digests.delete(index)
+    this.#known.set(entry.path, known)
+    // The receiver's own work changes the times of directories, and may break hard links.
+    const isAnnounced = !isKept || !isSame(was.entry, entry) || entry.type === 'directory' || entry.type === 'hard-link'
+    this.#file = { known, hadBytes: isKept ? was.entry.sizeBytes : 0, isAnnounced }
+    return isAnnounced ? [{ type: 'entry', entry, isNew: !isKept }] : []
+  }
+
+  /** @param bytes A whole block, or the end of the file. */
+  block(at: number, bytes: Buffer): readonly Change[] {
+    const file = this.#file
+    if (file === undefined) return []
+    const { entry, digests } = file.known
+    const [index, digest] = [at / mirrorBlockBytes, digestOf(this.#key, bytes)]
+    // A file without holes gets its zeros written, because its program may count on the space.
+    const isThere = digest !== undefined || entry.isSparse || at + bytes.length <= file.hadBytes
+    if (digest === digests.get(index) && isThere) return []
+    if (digest === undefined) digests.delete(index)
+    else digests.set(index, digest)
+    this.#changedBytes += bytes.length
+    const data: Change = { type: 'data', at, bytes }
+    if (file.isAnnounced) return [data]
+    file.isAnnounced = true
+    return [{ type: 'entry', entry }, data]
+  }
+
+  /** Removes what this pass has not met. */
+  *end(totalBytes: number): Generator<Change> {
+    for (const [path, { pass }] of this.#known) {
+      if (pass === this.#pass) continue
+      this.#known.delete(path)
+      yield { type: 'remove', path }
+    }
+    const changedBytes = this.#changedBytes
+    this.#pass++
+    this.#changedBytes = 0
+    yield { type: 'end', totalBytes, changedBytes }
+  }
+}
+
+function isSame(a: Entry, b: Entry): boolean {
+  return (['mode', 'uid', 'gid', 'modifiedUs', 'sizeBytes', 'link'] as const).every((key) => a[key] === b[key])
+}

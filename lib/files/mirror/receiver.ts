@@ -1,0 +1,204 @@
+/** Makes trees of files equal to a sender's. The sender is not trusted: nothing is written outside the roots, or through a link. */
+import { spawnSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import * as fs from 'node:fs'
+import { dirname } from 'node:path'
+import { type Change, type Entry, mirrorBlockBytes, parentOf, Refusal, shownPath } from './changes.js'
+import { Disk, lstatIn, removeTree } from './disk.js'
+import { digestOf } from './picture.js'
+import { bytesOf, walk } from './walk.js'
+
+const { O_RDWR, O_CREAT, O_NOFOLLOW } = fs.constants
+const pageBytes = 4_096
+const digestsAtOnce = 1_024
+
+export class Receiver {
+  readonly #roots: readonly string[]
+  readonly #disk: Disk
+  /** Paths that are real directories, as are all their parents. */
+  readonly #directories = new Set<string>()
+  /** Directories get their modes and times last. */
+  readonly #unfinished = new Map<string, Entry>()
+  #file: { readonly entry: Entry; readonly fd: number } | undefined
+  /** What the roots held at the inventory, or at the end of the last pass. */
+  #heldBytes = 0
+
+  constructor(roots: readonly string[]) {
+    this.#roots = roots
+    this.#disk = new Disk(roots)
+  }
+
+  /** An earlier receiver may have died before its sync, so everything that is listed counts as unsynced. */
+  *inventory(): Generator<Change> {
+    const key = randomBytes(16)
+    yield { type: 'key', key: key.toString('hex') }
+    this.#heldBytes = 0
+    for (const { entry, usedBytes, blocks } of walk(this.#roots)) {
+      this.#touch(entry.path)
+      this.#heldBytes += usedBytes
+      yield { type: 'entry', entry }
+      const digests: [number, string][] = []
+      for (const [at, bytes] of blocks()) {
+        const digest = digestOf(key, bytes)
+        if (digest !== undefined) digests.push([at / mirrorBlockBytes, digest])
+        if (digests.length === digestsAtOnce) yield { type: 'digests', blocks: digests.splice(0) }
+      }
+      if (digests.length > 0) yield { type: 'digests', blocks: digests }
+    }
+    yield { type: 'end', totalBytes: this.#heldBytes, changedBytes: 0 }
+  }
+
+  /** Yields the sender's progress, and its `end` once everything is on the disk. @throws {Refusal} */
+  async *receive(changes: AsyncIterable<Change> | Iterable<Change>, bytesMax = Number.POSITIVE_INFINITY): AsyncGenerator<Change> {
+    let end: Extract<Change, { type: 'end' }> | undefined
+    let [writtenBytes, isFirst] = [0, true]
+    try {
+      for await (const change of changes) {
+        if (change.type === 'entry') this.#enter(checked(change.entry), change.isNew === true)
+        else if (change.type === 'data') writtenBytes += this.#write(change.at, change.bytes)
+        else if (change.type === 'remove') this.#remove(change.path)
+        else if (change.type === 'end') end = change
+        else if (change.type === 'progress') {
+          if (isFirst) this.#disk.demand(change.totalBytes - this.#heldBytes)
+          isFirst = false
+          yield change
+        }
+        if (Math.max(writtenBytes, 'totalBytes' in change ? change.totalBytes : 0) > bytesMax)
+          throw new Refusal("the data is larger than what the namespace's quota volumeCopyBytes leaves; discard copies, or ask the cluster's admin")
+      }
+    } finally {
+      this.#closeFile()
+    }
+    if (end === undefined) throw new Error('the transfer was cut off')
+    for (const entry of [...this.#unfinished.values()].reverse()) if (this.#isDirectory(entry.path)) this.#describe(entry)
+    this.#unfinished.clear()
+    await this.#disk.sync()
+    this.#heldBytes = end.totalBytes
+    yield end
+  }
+
+  #enter(entry: Entry, isNew: boolean): void {
+    this.#closeFile()
+    const { path, type, link } = entry
+    const real = this.#inside(path)
+    const [at, stats] = [bytesOf(real), lstatIn(real)]
+    if (!path.includes('/') && type !== 'directory' && type !== 'file') throw leadsOutside(path)
+    if (type === 'directory') this.#unfinished.set(path, entry)
+    if (type === 'directory' && stats?.isDirectory()) return
+    const shared = type === 'hard-link' ? this.#sharedBy(entry) : undefined
+    if (shared !== undefined && stats?.ino === lstatIn(shared)?.ino) return
+    if (type !== 'file' || isNew || !stats?.isFile()) this.#remove(path)
+    this.#touch(path)
+    if (shared !== undefined) fs.linkSync(bytesOf(shared), at)
+    else if (type === 'directory') fs.mkdirSync(at, 0o700)
+    else if (type === 'file') {
+      this.#file = { entry, fd: fs.openSync(at, O_RDWR | O_CREAT | O_NOFOLLOW, 0o600) }
+      fs.ftruncateSync(this.#file.fd, entry.sizeBytes)
+    } else {
+      if (type === 'link') fs.symlinkSync(bytesOf(link), at)
+      else if (spawnSync('mkfifo', [at.toString()], { stdio: 'ignore' }).status !== 0)
+        throw new Refusal(`${shownPath(path)} is a named pipe, and this host's mkfifo cannot create it; remove it`)
+      this.#describe(entry)
+    }
+  }
+
+  #sharedBy({ path, link }: Entry): string {
+    const real = link.split('/', 1)[0] === path.split('/', 1)[0] ? this.#inside(link) : undefined
+    if (real === undefined || !lstatIn(real)?.isFile())
+      throw new Refusal(`${shownPath(path)} is a hard link to ${shownPath(link)}, which is not a file of the volume`)
+    return real
+  }
+
+  /** Of a sparse file only the pages that differ are written, so that its holes stay. */
+  #write(at: number, bytes: Buffer): number {
+    if (this.#file === undefined || at + bytes.length > this.#file.entry.sizeBytes) throw new Refusal('data arrived for no file')
+    const { fd, entry } = this.#file
+    this.#disk.writes(this.#real(entry.path), bytes.length)
+    const present = entry.isSparse ? Buffer.alloc(bytes.length) : undefined
+    if (present !== undefined) fs.readSync(fd, present, 0, present.length, at)
+    const step = present === undefined ? bytes.length : pageBytes
+    for (let from = 0; from < bytes.length; from += step) {
+      const part = bytes.subarray(from, from + step)
+      if (present?.subarray(from, from + step).equals(part)) continue
+      for (let done = 0; done < part.length; ) done += fs.writeSync(fd, part, done, part.length - done, at + from + done)
+    }
+    return bytes.length
+  }
+
+  #closeFile(): void {
+    const file = this.#file
+    this.#file = undefined
+    if (file === undefined) return
+    fs.closeSync(file.fd)
+    this.#describe(file.entry)
+  }
+
+  /** The owner comes first, because a new owner clears the set-user-ID bit. */
+  #describe({ path, type, uid, gid, mode, modifiedUs }: Entry): void {
+    const real = this.#real(path)
+    const [at, stats] = [bytesOf(real), lstatIn(real)]
+    const isOwned = Number(stats?.uid) === uid && Number(stats?.gid) === gid
+    const hasMode = type === 'link' || (Number(stats?.mode) & 0o7777) === mode
+    if (isOwned && hasMode && stats !== undefined && Number(stats.mtimeNs / 1000n) === modifiedUs) return
+    if (!isOwned) fs.lchownSync(at, uid, gid)
+    if (type !== 'link') fs.chmodSync(at, mode)
+    // Node takes a negative number for "now", and cuts the fraction off after the microseconds.
+    const seconds = String((modifiedUs + 0.5) / 1e6)
+    fs.lutimesSync(at, seconds, seconds)
+    this.#touch(path)
+  }
+
+  /** What lay below a directory that has been replaced is gone already. */
+  #remove(path: string): void {
+    this.#closeFile()
+    if (path.includes('/') && !this.#isDirectory(parentOf(path))) return
+    const real = this.#real(path)
+    if (lstatIn(real)?.isDirectory()) this.#directories.clear()
+    removeTree(real)
+    this.#disk.forget(real)
+    this.#disk.touched(dirname(real))
+  }
+
+  #touch(path: string): void {
+    const real = this.#real(path)
+    this.#disk.touched(real)
+    this.#disk.touched(dirname(real))
+  }
+
+  /** @throws {Refusal} unless every parent is a directory of the root */
+  #inside(path: string): string {
+    const real = this.#real(path)
+    if (path.includes('/') && !this.#isDirectory(parentOf(path))) throw leadsOutside(path)
+    return real
+  }
+
+  #isDirectory(path: string): boolean {
+    if (this.#directories.has(path)) return true
+    const real = this.#real(path)
+    if ((path.includes('/') && !this.#isDirectory(parentOf(path))) || !lstatIn(real)?.isDirectory()) return false
+    this.#directories.add(path)
+    return true
+  }
+
+  #real(path: string): string {
+    const [index = '', ...names] = path.split('/')
+    const root = /^(?:0|[1-9]\d*)$/.test(index) ? this.#roots[Number(index)] : undefined
+    // Encoding would cut a character above 255 to one byte, which may be a slash.
+    if (root === undefined || /[\0\u0100-\uffff]/.test(path) || names.some((name) => ['', '.', '..'].includes(name)))
+      throw leadsOutside(path)
+    return [Buffer.from(root).toString('latin1'), ...names].join('/')
+  }
+}
+
+function checked(entry: Entry): Entry {
+  const { type, mode, uid, gid, sizeBytes, modifiedUs, path, link } = entry
+  const hasNumbers = [mode, uid, gid, sizeBytes].every((each) => Number.isSafeInteger(each) && each >= 0)
+  const hasTexts = typeof path === 'string' && typeof link === 'string'
+  if (hasNumbers && hasTexts && Number.isFinite(modifiedUs) && ['file', 'directory', 'link', 'hard-link', 'pipe'].includes(type))
+    return entry
+  throw new Refusal('an entry of the transfer is malformed')
+}
+
+function leadsOutside(path: string): Refusal {
+  return new Refusal(`${shownPath(path)} leads outside its directory`)
+}

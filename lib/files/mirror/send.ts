@@ -1,0 +1,65 @@
+/** One pass over the sender's files. */
+import { type BigIntStats, existsSync, statfsSync } from 'node:fs'
+import { type Change, type Extent, isZero, Refusal } from './changes.js'
+import type { Picture } from './picture.js'
+import { type Found, syncFileSystem, walk } from './walk.js'
+
+export interface SendOptions {
+  /** Another pass may follow, so this pass prepares to skip what does not change. */
+  readonly isEarly?: boolean
+  /** A sparse file's entry lists its extents, which an archive needs before the data. */
+  readonly withExtents?: boolean
+}
+
+/** ext4, XFS and Btrfs. They change a file's ctime at the first write to a mapped page after a sync. tmpfs never does. */
+const truthfulSystems = new Set([0xef53, 0x58465342, 0x9123683e])
+/** A ctime is as coarse as a clock tick, or a second. A second write within that time leaves it unchanged. */
+const coarseMs = 2_000
+const progressEveryMs = 250
+
+/** @throws {Refusal} */
+export function* send(roots: readonly string[], picture: Picture, { isEarly, withExtents }: SendOptions = {}): Generator<Change> {
+  if (!roots.every((root) => existsSync(root))) throw new Refusal('the data is missing')
+  let totalBytes = 0
+  if (isEarly || withExtents) for (const { usedBytes } of walk(roots)) totalBytes += usedBytes
+  const settledBeforeMs = Date.now() - coarseMs
+  const isTruthful = isEarly && roots.every((root) => truthfulSystems.has(statfsSync(root).type) && syncFileSystem(root))
+  let [doneBytes, reportAtMs] = [0, 0]
+  const progress = (moreBytes: number): readonly Change[] => {
+    if (performance.now() < reportAtMs) return []
+    reportAtMs = performance.now() + progressEveryMs
+    return [{ type: 'progress', doneBytes: Math.round(doneBytes + moreBytes), totalBytes }]
+  }
+  for (const found of walk(roots)) {
+    const { entry, stats, usedBytes } = found
+    yield* progress(0)
+    const signature = entry.type === 'file' ? signatureOf(stats) : undefined
+    if (!picture.isUnchanged(entry, signature)) {
+      const extents = withExtents && entry.isSparse ? { extents: extentsOf(found) } : undefined
+      const isSettled = isTruthful && Number(stats.ctimeMs) < settledBeforeMs
+      for (const change of picture.enter(entry, isSettled ? signature : undefined)) yield { ...change, ...extents }
+      for (const [at, bytes] of found.blocks()) {
+        yield* picture.block(at, bytes)
+        yield* progress((usedBytes * at) / entry.sizeBytes)
+      }
+    }
+    doneBytes += usedBytes
+  }
+  yield* picture.end(doneBytes)
+}
+
+/** No program can set a ctime, as it can the time of modification. */
+function signatureOf({ ino, size, ctimeNs }: BigIntStats): string {
+  return `${ino} ${size} ${ctimeNs}`
+}
+
+function extentsOf({ blocks }: Found): readonly Extent[] {
+  const extents: [number, number][] = []
+  for (const [at, bytes] of blocks()) {
+    if (isZero(bytes)) continue
+    const last = extents.at(-1)
+    if (last !== undefined && last[0] + last[1] === at) last[1] += bytes.length
+    else extents.push([at, bytes.length])
+  }
+  return extents
+}

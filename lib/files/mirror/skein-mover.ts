@@ -1,0 +1,75 @@
+/**
+ * The program in the mover's container: `node skein-mover.js SOCKET ROOT…`. It has the rights to the data that the peer lacks. Each
+ * connection carries one command, then its input, and gets frames in return.
+ */
+import { once } from 'node:events'
+import { chmodSync, lstatSync, readdirSync } from 'node:fs'
+import { createServer, type Socket } from 'node:net'
+import { pipeline } from 'node:stream/promises'
+import { type Change, changesIn, frameOf, framesOf, Refusal } from './changes.js'
+import { commandBytes, type MoverCommand, type RootLook } from './commands.js'
+import { removeTree } from './disk.js'
+import { Picture } from './picture.js'
+import { Receiver } from './receiver.js'
+import { send } from './send.js'
+import { walk } from './walk.js'
+
+const [socketPath = '', ...roots] = process.argv.slice(2)
+/** A checkout or a new file system brings these into a directory that has no data. */
+const placeholders = new Set(['.gitkeep', '.gitignore', '.keep', 'lost+found'])
+const end: Change = { type: 'end', totalBytes: 0, changedBytes: 0 }
+const receiver = new Receiver(roots)
+let picture = new Picture()
+let turn: Promise<unknown> = Promise.resolve()
+// The peer may die before it connects.
+const unheld = setTimeout(() => process.exit(1), 60_000)
+
+createServer({ allowHalfOpen: true, highWaterMark: 1024 * 1024 }, (socket) => void serve(socket).catch(() => socket.destroy()))
+  // The socket's directory keeps other users out.
+  .listen(socketPath, () => chmodSync(socketPath, 0o777))
+
+async function serve(socket: Socket): Promise<void> {
+  socket.on('error', () => {}) // the reads and writes below fail too
+  let line: Buffer | null = socket.read(commandBytes)
+  for (; line === null; line = socket.read(commandBytes)) await once(socket, 'readable')
+  const command = JSON.parse(line.toString()) as MoverCommand
+  if (command.type === 'hold') {
+    clearTimeout(unheld)
+    for (const event of ['end', 'close']) socket.on(event, () => process.exit(0))
+    socket.resume()
+  } else turn = turn.then(() => pipeline(answer(command, socket), socket)).catch(() => socket.destroy())
+}
+
+async function* answer(command: MoverCommand, socket: Socket): AsyncGenerator<Buffer> {
+  try {
+    yield* framesOf(carryOut(command, changesIn(socket.iterator({ destroyOnReturn: false }))))
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    if (!(error instanceof Refusal) && (code === undefined || socket.destroyed)) throw error
+    const isFull = code === 'ENOSPC' || code === 'EDQUOT'
+    yield frameOf({ type: 'refusal', why: isFull ? 'the disk is full; free some space there' : message })
+    // Closing with unread input would reset the connection before the peer has read the refusal.
+    socket.resume()
+  }
+}
+
+async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): AsyncGenerator<Change> {
+  if (command.type === 'list') return yield* receiver.inventory()
+  if (command.type === 'receive') return yield* receiver.receive(input, command.bytesMax)
+  if (command.type === 'send') return yield* send(roots, picture, command)
+  if (command.type === 'learn') picture = await Picture.of(input)
+  if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(lookAt))) }
+  if (command.type === 'clear') {
+    // The walk refuses a root with another file system in it.
+    for (const _found of walk(roots));
+    for (const root of roots) removeTree(Buffer.from(root).toString('latin1'))
+  }
+  yield end
+}
+
+function lookAt(root: string): RootLook {
+  const stats = lstatSync(root, { bigint: true, throwIfNoEntry: false })
+  if (stats === undefined) return { state: 'missing', identity: '' }
+  const isEmpty = stats.isDirectory() && readdirSync(root).every((name) => placeholders.has(name))
+  return { state: isEmpty ? 'empty' : 'data', identity: `${stats.ino} ${stats.ctimeNs}` }
+}

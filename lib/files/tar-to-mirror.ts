@@ -1,0 +1,116 @@
+/** Reads a tar archive as one pass of a mirror, and refuses what leads outside the archive's directory. */
+import { type Change, type Entry, mirrorBlockBytes, parentOf, Refusal, shownPath, zeroBlock } from './mirror/changes.js'
+import type { Picture } from './mirror/picture.js'
+import { type ReadEntry, readTar } from './tar-reader.js'
+
+/** As in Linux. */
+const linksFollowedMax = 40
+const pathBytesMax = 4_000
+
+/** @throws {Refusal}, and what `readTar` throws */
+export async function* changesOfTar(
+  archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  picture: Picture,
+  { allowsOutsideLinks }: { readonly allowsOutsideLinks: boolean },
+): AsyncGenerator<Change> {
+  const directories = new Set<string>()
+  const links = new Map<string, string>()
+  function* parents(path: string, of: Entry): Generator<Change> {
+    if (path === '' || directories.has(path)) return
+    if (links.has(path)) throw new Refusal(`${shownPath(of.path)} lies behind the link ${shownPath(path)}, and may lead outside its directory`)
+    yield* parents(parentOf(path), of)
+    directories.add(path)
+    yield* picture.enter({ ...of, path, type: 'directory', mode: 0o755, uid: 0, gid: 0, sizeBytes: 0, link: '', isSparse: false })
+  }
+  let totalBytes = 0
+  for await (const read of readTar(archive)) {
+    const entry = entryOf(read)
+    const { path, type, link } = entry
+    yield* parents(parentOf(path), entry)
+    if (type !== 'directory' && (path === '0' || directories.has(path)))
+      throw new Refusal(`${shownPath(path)} is both a directory and a ${type}`)
+    // Some archivers store a file that they meet twice as a link to itself.
+    if (type === 'hard-link' && link === path) continue
+    if (type === 'directory') directories.add(path)
+    if (type === 'link') links.set(path, link)
+    else links.delete(path)
+    yield* picture.enter(entry)
+    if (type !== 'file') continue
+    for await (const [at, bytes] of blocksOf(read, entry.sizeBytes)) yield* picture.block(at, bytes)
+    totalBytes += read.sizeBytes
+  }
+  if (directories.size === 0) throw new Refusal('the archive is empty')
+  const [outside] = allowsOutsideLinks ? [] : [...links].filter(([path]) => leadsOutside(path, links))
+  if (outside !== undefined) {
+    const [path, link] = [shownPath(outside[0]), shownPath(outside[1])]
+    throw new Refusal(`the link ${path} leads outside its directory, to ${link}; remove it, or accept it with --outside-links`)
+  }
+  yield* picture.end(totalBytes)
+}
+
+function entryOf({ path, type, link, mode, uid, gid, modifiedMs, sizeBytes, sparse }: ReadEntry): Entry {
+  const inside = insidePath(path)
+  const own = sparse === undefined ? type : 'file'
+  if (own === 'other') throw new Refusal(`${shownPath(inside)} is a device or of an unknown type; leave it out of the archive`)
+  return {
+    path: inside,
+    type: own,
+    mode,
+    uid,
+    gid,
+    modifiedUs: Math.round(modifiedMs * 1000),
+    sizeBytes: own === 'file' ? (sparse?.sizeBytes ?? sizeBytes) : 0,
+    link: own === 'hard-link' ? insidePath(link) : own === 'link' ? link : '',
+    isSparse: sparse !== undefined,
+  }
+}
+
+function insidePath(path: string): string {
+  const names = path.split('/').filter((name) => name !== '' && name !== '.')
+  if (path.startsWith('/') || names.includes('..')) throw new Refusal(`${shownPath(path)} leads outside its directory`)
+  if (path.length > pathBytesMax) throw new Refusal(`${shownPath(path)} is longer than ${pathBytesMax} bytes`)
+  return ['0', ...names].join('/')
+}
+
+/** Follows the archive's other links too, as the kernel will. A loop leads nowhere. */
+function leadsOutside(path: string, links: ReadonlyMap<string, string>): boolean {
+  const ahead = path.split('/').slice(1).reverse()
+  let at = '0'
+  for (let followed = 0; ahead.length > 0 && followed <= linksFollowedMax; ) {
+    const name = ahead.pop()
+    if (name === '' || name === '.') continue
+    const next = name === '..' ? parentOf(at) : `${at}/${name}`
+    const link = links.get(next)
+    if (next === '' || link?.startsWith('/')) return true
+    if (link === undefined) at = next
+    else {
+      ahead.push(...link.slice(0, pathBytesMax).split('/').reverse())
+      followed++
+    }
+  }
+  return false
+}
+
+async function* blocksOf({ content, sparse }: ReadEntry, sizeBytes: number): AsyncGenerator<readonly [number, Buffer]> {
+  const extents = (sparse?.extents ?? [[0, sizeBytes]]).values()
+  let [blockAt, at, left] = [0, 0, 0]
+  let block: Buffer | undefined
+  function* upTo(position: number): Generator<readonly [number, Buffer]> {
+    for (; blockAt < sizeBytes && Math.min(sizeBytes, blockAt + mirrorBlockBytes) <= position; blockAt += mirrorBlockBytes) {
+      yield [blockAt, block ?? (sizeBytes - blockAt < mirrorBlockBytes ? zeroBlock.subarray(0, sizeBytes - blockAt) : zeroBlock)]
+      block = undefined
+    }
+  }
+  for await (const chunk of content) {
+    for (let from = 0; from < chunk.length; ) {
+      while (left === 0) [at, left] = extents.next().value as readonly [number, number]
+      yield* upTo(at)
+      block ??= Buffer.alloc(Math.min(mirrorBlockBytes, sizeBytes - blockAt))
+      const count = chunk.copy(block, at - blockAt, from, Math.min(chunk.length, from + left))
+      from += count
+      at += count
+      left -= count
+    }
+  }
+  yield* upTo(sizeBytes)
+}
