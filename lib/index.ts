@@ -98,6 +98,15 @@ export type { Status } from './contract/status.js'
 export type { PushOptions, StoredImage } from './contract/stored-images.js'
 export type { Task, Tasks, Why } from './contract/tasks.js'
 export type { SubscribeOptions, Subscription, Topics } from './contract/topics.js'
+export type {
+  ExportCall,
+  ImportCall,
+  RestoreCall,
+  SpareCopy,
+  TransferCall,
+  VolumeTransfer,
+  VolumeTransfers,
+} from './contract/transfers.js'
 export type { Volume, VolumeCopy, Volumes } from './contract/volumes.js'
 export type {
   GoalOutcome,
@@ -146,6 +155,8 @@ export type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './model/r
 export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/service.js'
 export type { FieldChange, PlannedStep, ServicePlan } from './model/service-plan.js'
 export type { SettingGroup } from './model/tenant.js'
+export type { TransferKind, TransferPhase } from './model/transfer.js'
+export type { VolumeBackup } from './model/volume-backup.js'
 export { type RestoredCluster, type RestoreOptions, restoreBackup } from './offline/index.js'
 export { createPeer, type Dashboard, type Metrics, type Peer, type PeerEvents, type PeerOptions } from './peer/index.js'
 export { makeFoundingToken } from './security/index.js'

@@ -42,6 +42,8 @@ export async function bundle(root) {
   rmSync(out, { recursive: true, force: true })
   const published = { entryPoints: entries, splitting: true, outdir: out, chunkNames: '[name]-[hash]' }
   await build({ ...common(root), ...published, plugins: [fewChunks, withoutComments, requiring, withValibot] })
+  // It runs in a container that sees no package.
+  await build({ ...common(root), entryPoints: ['lib/files/mirror/skein-mover.ts'], outdir: out })
   dropBareImports(out)
   copyFileSync(join(root, 'node_modules', 'valibot', 'LICENSE.md'), join(out, 'valibot.LICENSE.md'))
   for (const [name, exported] of Object.entries(required))

@@ -41,7 +41,9 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
   let was: Health = { state: from }
   for (;;) {
     await pauseOrThrow(clock, probeDelayMs(was, clock.now() - beganMs, times), signal)
+    const probedAtMs = clock.now()
     const fault = await probeWithin(watch, times.timeoutMs, signal)
+    if (fault !== undefined && watch.unit.wasPausedWithin?.(clock.now() - probedAtMs)) continue
     // The probe never reached the task. If the engine stays away, the unit ends.
     if (fault === engineLostMessage) continue
     const health = healthAfter(was, fault, clock.now() - beganMs, times)

@@ -8,7 +8,7 @@ import { defaultDrainTimeoutMs } from '../model/rollout.js'
 
 /** Begins the drain of a node, without waiting for it. */
 export async function requestDrain(caller: ControlCaller, ref: string, o: DrainCall | undefined): Promise<Node> {
-  const head = headOf('nodes.drain', o, ['wait', 'timeoutMs'])
+  const head = headOf('nodes.drain', o, ['wait', 'timeoutMs', 'moveVolumes', 'onProgress'])
   const params = readParams('nodes.availability', { ref, availability: 'drain' })
   const holdMs = holdMsOf(o ?? {})
   try {

@@ -13,6 +13,7 @@ import type { ServiceSpec } from '../model/service.js'
 import { invalid } from '../model/validate.js'
 import { send, stepMs as transferStepMs } from './blobs.js'
 import type { Calls } from './calls.js'
+import { transfersOver } from './transfers.js'
 
 type Caller = Calls['call']
 
@@ -40,6 +41,7 @@ export function imagesOver(calls: Calls): Pick<Cluster, 'images' | 'registries' 
       list: (o) => call('registries.list', {}, o),
     },
     volumes: {
+      ...transfersOver(calls),
       list: (o) => call('volumes.list', {}, o),
       get: (name, o) => call('volumes.get', { name }, o),
       bind: (name, node, o) => call('volumes.bind', { name, node, empty: o?.empty ?? false }, o, { own: ['empty'] }),

@@ -4,8 +4,10 @@ import { signalOf } from '../contract/call-options.js'
 import type { Node, Nodes } from '../contract/nodes.js'
 import type { Calls } from './calls.js'
 import { requestDrain } from './drain.js'
+import { evacuate } from './transfers.js'
 
-export function nodesOver({ caller, warnings, checkWait, call, done }: Calls): Nodes {
+export function nodesOver(calls: Calls): Nodes {
+  const { caller, warnings, checkWait, call, done } = calls
   return {
     get: (ref, o) => call('nodes.get', { ref }, o),
     list: (o) => call('nodes.list', {}, o),
@@ -14,6 +16,8 @@ export function nodesOver({ caller, warnings, checkWait, call, done }: Calls): N
     async drain(ref, o, ...extra) {
       warnings.bareNumber('nodes.drain', o, 'timeoutMs', extra)
       checkWait('nodes.drain', o)
+      if (o?.moveVolumes === true)
+        await evacuate(calls, ref, { ...signalOf(o), ...(o.onProgress && { onProgress: o.onProgress }) })
       const drain = (): Promise<Node> => requestDrain(caller, ref, o)
       const node = await done(o, drain, ({ id }) => ({ type: 'drained', node: id }))
       return o?.wait === true ? await call('nodes.get', { ref: node.id }, signalOf(o)) : node

@@ -59,6 +59,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['availability', 'deploy.x-skein-min-running'],
   ['dependsOn', 'depends_on'],
   ['preDeploy', 'x-skein-pre-deploy'],
+  ['backup', 'x-skein-backup'],
   ['labels', 'deploy.labels'],
   ['placement.constraints', 'deploy.placement.constraints'],
   ['placement.maxPerNode', 'deploy.placement.max_replicas_per_node'],

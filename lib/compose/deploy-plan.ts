@@ -64,7 +64,7 @@ function meanTheSame(a: ServiceSpec, b: ServiceSpec): boolean {
 function meaningOf(spec: ServiceSpec): readonly unknown[] {
   const { update = {}, rollback = {}, availability, dependsOn = [], preDeploy, priority = 0 } = spec
   const dependencies = dependsOn.map(resolveDependency).sort((a, b) => (a.service < b.service ? -1 : 1))
-  return [resolveServiceSpec(spec).resolved, update, rollback, availability, dependencies, preDeploy, priority]
+  return [resolveServiceSpec(spec).resolved, update, rollback, availability, dependencies, preDeploy, priority, spec.backup]
 }
 
 /** The desired spec, with the current replica count and suspension if the file gives none, and the current order of unordered lists. */

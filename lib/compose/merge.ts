@@ -3,7 +3,7 @@ import { entryOf, isNothing } from './source.js'
 import type { Source, SourceEntry, SourceMap } from './source-tree.js'
 
 /** Lists that a later file replaces as a whole. */
-const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test', 'x-skein-pre-deploy'])
+const wholes: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test', 'x-skein-pre-deploy', 'before'])
 /** Lists in which a later item replaces an earlier item with the same source. */
 const uses: ReadonlySet<string> = new Set(['secrets', 'configs'])
 /** Maps that may be written as lists of `KEY=VALUE` or of names. */

@@ -64,6 +64,7 @@ export function specOf(service: FileService & Relations, context: FileContext, f
       availability: minRunning === undefined ? undefined : { minRunning },
       dependsOn: unlessEmpty(service.dependsOn),
       preDeploy: given['x-skein-pre-deploy'],
+      backup: given['x-skein-backup'],
     }),
   }
 }

@@ -8,6 +8,7 @@ import {
   defaultCommandDriver,
   defaultImageDriver,
 } from '../model/driver-abilities.js'
+import { readBackup } from './backup.js'
 import { readCommand, readCommandOrEmpty } from './command.js'
 import { containerKeys } from './container.js'
 import { deployReader } from './deploy-section.js'
@@ -141,6 +142,7 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     'x-skein-routes': routesReader(secrets),
     'x-skein-drain': readDuration,
     'x-skein-pre-deploy': readPreDeploy,
+    'x-skein-backup': readBackup,
   } satisfies Record<string, Reader<unknown>>
 }
 

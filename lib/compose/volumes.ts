@@ -20,6 +20,8 @@ const readDefinition = mapOf({
   driver_opts: readLabels,
   labels: readLabels,
   'x-skein-shared': readFlag,
+  // Ignoring this key would leave the user without the copies that they count on.
+  'x-skein-backup': (field, findings) => refuse(field, 'belongs to the service that writes the volume; move it there', findings),
 })
 
 export function readStackVolumes(root: Source, stack: string, findings: Findings): StackVolumes {

@@ -26,6 +26,7 @@ import { statusVerbs } from './status.js'
 import { storedImageVerbs } from './stored-images.js'
 import { taskVerbs } from './tasks.js'
 import { topicVerbs } from './topics.js'
+import { transferVerbs } from './transfers.js'
 import { volumeVerbs } from './volumes.js'
 import { watchVerbs } from './watch.js'
 
@@ -53,6 +54,7 @@ export const verbs = {
   ...storedImageVerbs,
   ...taskVerbs,
   ...topicVerbs,
+  ...transferVerbs,
   ...volumeVerbs,
   ...watchVerbs,
 }

@@ -7,6 +7,7 @@ import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
 import type { List, Meta } from './objects.js'
 import { byRef, count, labelChange, nodeRole, nothing, ref, shortText } from './schemas.js'
+import type { VolumeTransfer } from './transfers.js'
 
 export interface Node extends Meta {
   /** Unique in the cluster. */
@@ -118,6 +119,10 @@ export interface Nodes {
 }
 
 export interface DrainCall extends WaitingCall {
+  /** First moves the node's bound data to other nodes, and waits for that without a deadline. If a move fails, nothing is drained. */
+  readonly moveVolumes?: boolean
+  /** Called whenever one of those moves has changed. */
+  readonly onProgress?: (transfer: VolumeTransfer) => void
   /**
    * Milliseconds after which the tasks that are left are stopped, and named in `Node.drain.stopped`. Default 60,000.
    * With neither `wait` nor `timeoutMs`, a task that no other node can take is stopped at once.

@@ -8,6 +8,7 @@ import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { List } from './objects.js'
 import { nothing, shortText, spec } from './schemas.js'
+import type { VolumeTransfers } from './transfers.js'
 
 export interface Volume {
   /** The volume's namespace. Absent in `default`. */
@@ -37,7 +38,7 @@ export interface VolumeCopy {
   readonly labels: Readonly<Record<string, string>>
 }
 
-export interface Volumes {
+export interface Volumes extends VolumeTransfers {
   /** Lists the volumes and bound paths, with their nodes and services. */
   list(o?: Call): Promise<List<Volume>>
   /**

@@ -104,6 +104,8 @@ export interface Unit {
   exec?(command: readonly string[], options: ExecOptions): Promise<number>
   /** Measures what the running task uses. */
   stats?(signal: AbortSignal): Promise<UnitStats>
+  /** True if the driver has paused the task during the last `ms`. A probe that failed in that time is not counted. */
+  wasPausedWithin?(ms: number): boolean
   /** The health check that the task's image declares. The agent runs it. */
   readonly imageHealth?: HealthCheck | undefined
 }

@@ -2,6 +2,7 @@
 
 import type { Credentials } from '../model/image.js'
 import type { Scoped } from '../model/scope.js'
+import type { DataCalls, DataHost } from './engine-data.js'
 import type { TaskBlobs } from './task-blobs.js'
 
 /** What a registry said about a tag or a login. */
@@ -101,7 +102,7 @@ export function uncheckedHost(why: string, remedy: string): readonly HostProblem
 }
 
 /** method → [parameters, result]. */
-export interface EngineCalls {
+export interface EngineCalls extends DataCalls {
   /**
    * Looks in the engine only. `digest` is set if the image was pulled from its repository or pushed there. Some engines give a
    * built image a digest too: containerd's store, where it equals the id, and Podman, which sets `isUnproven`.
@@ -160,14 +161,22 @@ export interface EngineCalls {
 
 export type EngineMethod = keyof EngineCalls
 
+type Answering<Methods extends EngineMethod> = {
+  readonly [M in Methods]: (params: EngineCalls[M][0], signal: AbortSignal) => Promise<EngineCalls[M][1]>
+}
+
 export interface EngineStore {
-  readonly calls: { readonly [M in EngineMethod]: (params: EngineCalls[M][0], signal: AbortSignal) => Promise<EngineCalls[M][1]> }
+  /** Without the calls about data, the node's volumes cannot be moved or copied. */
+  readonly data?: () => Promise<Answering<keyof DataCalls>>
+  readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls>>
   /** Called before the first task is prepared. */
   connect(host: EngineStoreHost): void
 }
 
 /** What a node that pulls needs from its peer. */
 export interface EngineStoreHost {
+  /** Carries the data of volumes between nodes. */
+  readonly data?: DataHost
   /** The cluster's id. It marks the images and volumes that the cluster brings. */
   readonly cluster: string
   /** The node's present name. */

@@ -59,7 +59,8 @@ async function* partsOf(changes: AsyncIterable<Change> | Iterable<Change>): Asyn
 
 function headOf(entry: Entry, extents: readonly Extent[] | undefined): Buffer {
   const { type, modifiedUs, sizeBytes } = entry
-  if (!entry.path.includes('/') && type !== 'directory') throw new Refusal('the path is a single file, which needs no archive; copy it')
+  if (!entry.path.includes('/') && type !== 'directory')
+    throw new Refusal('the path is a single file, which needs no archive; copy it')
   const relative = (path: string): string => path.replace(/^\d+/, '.')
   const path = relative(entry.path) + (type === 'directory' ? '/' : '')
   const link = type === 'hard-link' ? relative(entry.link) : entry.link

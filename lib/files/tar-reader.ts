@@ -2,13 +2,22 @@
 import { SkeinError } from '../base/errors.js'
 import { blockBytes, type TarEntry, typeFlags } from './tar.js'
 
-export interface ReadEntry extends Required<Omit<TarEntry, 'type'>> {
-  /** `other` is a device, a pipe or an unknown type. */
+export interface ReadEntry extends Required<Omit<TarEntry, 'type' | 'more'>> {
+  /** `other` is a device, a sparse file or an unknown type. */
   readonly type: TarEntry['type'] | 'other'
+  /** Of a sparse file in GNU's old format or its format 1.0. `content` and `sizeBytes` are those of the extents alone. */
+  readonly sparse?: Sparse
   /** Valid until the next entry is asked for. What is not read is skipped. */
   readonly content: AsyncIterable<Buffer>
 }
 
+interface Sparse {
+  readonly sizeBytes: number
+  readonly extents: readonly (readonly [at: number, sizeBytes: number])[]
+}
+
+/** The map of a sparse file is held in memory. */
+const extentsMax = 1_000_000
 /** Paths have at most 4 KiB, and extended attributes 64 KiB. */
 const extensionBytesMax = 128 * 1024
 const types = new Map<string, TarEntry['type']>([
@@ -30,10 +39,14 @@ export async function* readTar(chunks: AsyncIterable<Uint8Array> | Iterable<Uint
       const flag = block.toString('latin1', 156, 157)
       const isExtension = 'xgLK'.includes(flag)
       const entry = entryOf(block, flag, isExtension ? new Map() : extended)
+      const oldMap = flag === 'S' ? await oldMapOf(block, source) : undefined
+      const contentEnd = source.position + entry.sizeBytes
       const end = source.position + Math.ceil(entry.sizeBytes / blockBytes) * blockBytes
       if (!isExtension) {
+        const map = oldMap ?? (extended.has('GNU.sparse.realsize') ? await newMapOf(extended, source) : undefined)
+        const sizeBytes = contentEnd - source.position
         extended = new Map()
-        yield { ...entry, content: source.upTo(source.position + entry.sizeBytes) }
+        yield { ...entry, sizeBytes, ...(map && { sparse: sparseOf(map, sizeBytes) }), content: source.upTo(contentEnd) }
       } else if (entry.sizeBytes > extensionBytesMax) throw damaged('an extended header is too long')
       else if (flag !== 'g') extend(extended, flag, (await source.whole(entry.sizeBytes)).toString('latin1'))
       for await (const _skipped of source.upTo(end));
@@ -53,10 +66,11 @@ function entryOf(block: Buffer, flag: string, extended: ReadonlyMap<string, stri
     return value
   }
   const prefix = text(257, 6) === 'ustar' ? text(345, 155) : ''
-  const path = extended.get('path') ?? (prefix === '' ? text(0, 100) : `${prefix}/${text(0, 100)}`)
+  const path =
+    extended.get('GNU.sparse.name') ?? extended.get('path') ?? (prefix === '' ? text(0, 100) : `${prefix}/${text(0, 100)}`)
   return {
     path: path.endsWith('/') ? path.slice(0, -1) : path,
-    type: types.get(flag) ?? 'other',
+    type: (!sparseKeys.some((key) => extended.has(key)) && types.get(flag)) || 'other',
     link: extended.get('linkpath') ?? text(157, 100),
     mode: number('mode', 100, 8) & 0o7777,
     uid: number('uid', 108, 8),
@@ -64,6 +78,47 @@ function entryOf(block: Buffer, flag: string, extended: ReadonlyMap<string, stri
     sizeBytes: '123456'.includes(flag) ? 0 : number('size', 124, 12),
     modifiedMs: number('mtime', 136, 12) * 1000,
   }
+}
+
+/** The file's size, then the position and the size of each extent. Further blocks follow the header while their flag is set. */
+async function oldMapOf(header: Buffer, source: Source): Promise<readonly number[]> {
+  const map = [numberIn(header.subarray(483, 495))]
+  for (
+    let [block, from, to] = [header, 386, 482];
+    map.length <= 2 * extentsMax;
+    [block, from, to] = [await source.whole(blockBytes), 0, 504]
+  ) {
+    for (let at = from; at < to && block[at] !== 0; at += 12) map.push(numberIn(block.subarray(at, at + 12)))
+    if (block[to] === 0) return map
+  }
+  throw damaged('a sparse file has too many extents')
+}
+
+/** The content begins with decimal lines: the number of extents, then their positions and sizes. */
+async function newMapOf(extended: ReadonlyMap<string, string>, source: Source): Promise<readonly number[]> {
+  const numbers: number[] = []
+  for (let rest = ''; numbers.length <= 2 * (numbers[0] ?? 0); ) {
+    const lines = (rest + untilNul((await source.whole(blockBytes)).toString('latin1'))).split('\n')
+    rest = lines.pop() ?? ''
+    numbers.push(...lines.map(Number))
+    if (lines.length === 0 || !((numbers[0] ?? 0) <= extentsMax)) throw damaged('the map of a sparse file is malformed')
+  }
+  return [Number(extended.get('GNU.sparse.realsize')), ...numbers.slice(1)]
+}
+
+function sparseOf([sizeBytes = 0, ...numbers]: readonly number[], storedBytes: number): Sparse {
+  const extents: [number, number][] = []
+  let [end, sum] = [0, 0]
+  for (let index = 0; index < numbers.length; index += 2) {
+    const [at = 0, bytes = Number.NaN] = numbers.slice(index, index + 2)
+    if (!Number.isSafeInteger(at) || !Number.isSafeInteger(bytes) || at < end || bytes < 0) sum = Number.NaN
+    end = at + bytes
+    sum += bytes
+    extents.push([at, bytes])
+  }
+  if (sum !== storedBytes || !Number.isSafeInteger(sizeBytes) || end > sizeBytes)
+    throw damaged('the map of a sparse file is malformed')
+  return { sizeBytes, extents }
 }
 
 /** Octal digits, or base 256 if the first bit is set. */
@@ -78,7 +133,8 @@ function checkSum(block: Buffer): void {
   if (sum !== numberIn(block.subarray(148, 156))) throw damaged('a header has a wrong checksum')
 }
 
-const usedKeys = new Set(['path', 'linkpath', 'size', 'uid', 'gid', 'mtime'])
+const sparseKeys = ['GNU.sparse.name', 'GNU.sparse.realsize', 'GNU.sparse.size']
+const usedKeys = new Set(['path', 'linkpath', 'size', 'uid', 'gid', 'mtime', ...sparseKeys])
 
 function extend(extended: Map<string, string>, flag: string, text: string): void {
   if (flag !== 'x') extended.set(flag === 'L' ? 'path' : 'linkpath', untilNul(text))

@@ -17,7 +17,8 @@ export async function* changesOfTar(
   const links = new Map<string, string>()
   function* parents(path: string, of: Entry): Generator<Change> {
     if (path === '' || directories.has(path)) return
-    if (links.has(path)) throw new Refusal(`${shownPath(of.path)} lies behind the link ${shownPath(path)}, and may lead outside its directory`)
+    if (links.has(path))
+      throw new Refusal(`${shownPath(of.path)} lies behind the link ${shownPath(path)}, and may lead outside its directory`)
     yield* parents(parentOf(path), of)
     directories.add(path)
     yield* picture.enter({ ...of, path, type: 'directory', mode: 0o755, uid: 0, gid: 0, sizeBytes: 0, link: '', isSparse: false })

@@ -3,7 +3,7 @@
 export interface TarEntry {
   /** One character for each byte, because a file's name need not be UTF-8. The same holds for `link`. */
   readonly path: string
-  readonly type: 'file' | 'directory' | 'link' | 'hard-link'
+  readonly type: 'file' | 'directory' | 'link' | 'hard-link' | 'pipe'
   readonly mode: number
   readonly sizeBytes: number
   readonly modifiedMs: number
@@ -11,10 +11,12 @@ export interface TarEntry {
   /** Default: root. */
   readonly uid?: number
   readonly gid?: number
+  /** Further records for the extended header. */
+  readonly more?: Readonly<Record<string, string>>
 }
 
 export const blockBytes = 512
-export const typeFlags = { file: '0', 'hard-link': '1', link: '2', directory: '5' } as const
+export const typeFlags = { file: '0', 'hard-link': '1', link: '2', directory: '5', pipe: '6' } as const
 /** The largest number that a field of eleven octal digits holds. */
 const fieldMax = 8 ** 11 - 1
 /** Owners have seven digits. */
@@ -38,6 +40,7 @@ export function headerOf(entry: TarEntry): Buffer {
       sizeBytes <= fieldMax ? '' : paxRecord('size', String(sizeBytes)),
       uid <= ownerMax ? '' : paxRecord('uid', String(uid)),
       gid <= ownerMax ? '' : paxRecord('gid', String(gid)),
+      ...Object.entries(entry.more ?? {}).map(([key, value]) => paxRecord(key, value)),
     ].join(''),
     'latin1',
   )

@@ -37,6 +37,7 @@ import { KeyringKeeper } from './keepers/keyring-keeper.js'
 import { type Keeper, Leadership } from './keepers/leadership.js'
 import { LevelKeeper } from './keepers/level-keeper.js'
 import { RootKeeper } from './keepers/root-keeper.js'
+import { TransferKeeper } from './keepers/transfer-keeper.js'
 import { VolumeKeeper } from './keepers/volume-keeper.js'
 import { LeaseKeeper } from './leases/lease-keeper.js'
 import { MachineHub } from './machines/hub.js'
@@ -503,6 +504,7 @@ export class Manager {
       this.#blobKeeper,
       ...this.#newCertificateKeepers(),
       new VolumeKeeper(this.store, clock, this.#engines),
+      new TransferKeeper({ store: this.store, clock, logger, engines: this.#engines, askTask: this.#o.askTask }),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),
@@ -517,7 +519,7 @@ export class Manager {
       this.store.onChange((changes) => {
         if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
       }),
-      this.store.onWrite(['volume'], listener),
+      this.store.onWrite(['transfer', 'spare', 'volume'], listener),
     ]
     return () => {
       for (const each of undo) each()

@@ -14,6 +14,7 @@ export const eventKinds = [
   'cluster',
   'job',
   'namespace',
+  'volume',
 ] as const
 export type EventKind = (typeof eventKinds)[number]
 
@@ -46,6 +47,7 @@ export type EventGroup = keyof typeof eventsKept
 
 export function groupOf({ kind, action, by }: Pick<StoredEvent, 'kind' | 'action' | 'by'>): EventGroup {
   if (kind === 'job') return action === 'started' || action === 'succeeded' ? 'runs' : 'missedRuns'
+  if (kind === 'volume' && (action === 'copied' || action === 'uncopied')) return action === 'copied' ? 'runs' : 'missedRuns'
   if (kind === 'task') return 'tasks'
   return (kind === 'node' || kind === 'leader') && by === '' ? 'nodes' : 'changes'
 }

@@ -34,6 +34,10 @@ export interface Quota {
   readonly configs?: number
   /** The data and the labels of all configs. */
   readonly configBytes?: number
+  /** The number of spare copies of volumes. */
+  readonly volumeCopies?: number
+  /** The data in all spare copies of volumes. */
+  readonly volumeCopyBytes?: number
   /** The number of stored files, layers and image configurations. */
   readonly blobs?: number
   /** The size of those, each counted once. */

@@ -1,5 +1,6 @@
 /** Validates a user's service spec and fills in its defaults. */
 
+import { checkBackup } from './check-backup.js'
 import { checkContainerTask } from './check-container.js'
 import { checkFiles } from './check-files.js'
 import { checkHealth } from './check-health.js'
@@ -61,6 +62,7 @@ export function resolveServiceSpec(
   refuseLimitBelowReserve(resolved)
   checkScopedMounts(resolved.task)
   checkHealth(spec, resolved.task.ports ?? [])
+  checkBackup(spec, resolved)
   parseConstraints(resolved.placement.constraints)
   parseSpread(resolved.placement.spread)
   refuseContradictoryRollout(spec)

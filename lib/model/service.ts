@@ -16,6 +16,7 @@ import type { Port, ResolvedPort, TaskPort } from './port.js'
 import type { KeptVersion, Rollout } from './rollout.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './rollout-policy.js'
 import type { SettingGroup } from './tenant.js'
+import type { VolumeBackup } from './volume-backup.js'
 
 export interface TaskTemplate {
   /** Runtime driver by name. Default: 'docker' with an `image`, otherwise 'process'. */
@@ -132,6 +133,8 @@ export interface ServiceSpec {
   readonly dependsOn?: readonly (string | Dependency)[]
   /** A command, such as a migration, that must succeed once before the tasks of a new version start. */
   readonly preDeploy?: PreDeploy
+  /** Keeps recent copies of the tasks' bound data on another node. */
+  readonly backup?: VolumeBackup
   /** Which nodes may run the tasks, and how the tasks spread over them. */
   readonly placement?: Placement
   /** When a task that has ended is replaced. */

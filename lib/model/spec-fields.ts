@@ -58,6 +58,7 @@ import {
 } from './spec-values.js'
 import { tenantRules as rules } from './tenant-rules.js'
 import { anything, flag, listOf, number, oneOf, openObject, type Schema, text, textOr, wholeNumber } from './validate.js'
+import { backupDefaults, type VolumeBackup } from './volume-backup.js'
 
 const container = {
   entrypoint: { level: 3, change: 'replace', tenant: true, schema: commandWords },
@@ -426,6 +427,20 @@ const preDeploy = {
   timeoutMs: { level: 3, change: 'keep', tenant: true, schema: someMilliseconds, default: 300_000 },
 } as const satisfies Table<PreDeploy>
 
+const backup = {
+  cron: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: text(/\S/, 'a cron expression like "30 3 * * *"') },
+  timezone: {
+    level: 5,
+    change: 'keep',
+    tenant: true,
+    schema: text(/\S/, 'a time zone like "Europe/Berlin"'),
+    default: defaultTimezone,
+  },
+  keep: { level: 5, change: 'keep', tenant: true, schema: wholeNumber(1, 100, 'copies to keep'), default: backupDefaults.keep },
+  before: { level: 5, change: 'keep', tenant: true, schema: commandWords },
+  timeoutMs: { level: 5, change: 'keep', tenant: true, schema: someMilliseconds, default: backupDefaults.timeoutMs },
+} as const satisfies Table<VolumeBackup>
+
 const update = {
   parallelism: { level: 3, change: 'keep', tenant: true, schema: wholeNumber(0, replicasMax, 'slots at a time, 0 for all') },
   delayMs: { level: 3, change: 'keep', tenant: true, schema: milliseconds, default: 0 },
@@ -514,6 +529,7 @@ export const specFields = {
     fields: dependency,
   },
   preDeploy: { level: 3, change: 'keep', tenant: true, fields: preDeploy },
+  backup: { level: 5, change: 'keep', tenant: true, fields: backup },
   placement: { level: 1, change: 'version', tenant: true, fields: placement },
   update: { level: 3, change: 'keep', tenant: true, fields: update },
   rollback: { level: 3, change: 'keep', tenant: true, fields: rollback },

@@ -23,8 +23,11 @@ export interface VolumeBinding {
   readonly hasData: boolean
   /** Tells the volume from a later one of the same name. Absent until the node has been asked. */
   readonly mark?: string
-  /** `writers`: skein found the volume, and foreign containers may still write it. `creation`: a fresh start was accepted. */
-  readonly awaits?: 'writers' | 'creation'
+  /**
+   * `writers`: skein found the volume, and foreign containers may still write it. `creation`: a fresh start was accepted.
+   * `restore`: a restore has overwritten a part of the data.
+   */
+  readonly awaits?: 'writers' | 'creation' | 'restore'
 }
 
 /** The node's id and name in a binding whose data a backup does not locate. No node can have this name. */
@@ -158,8 +161,13 @@ export function dataWords(name: string): string {
 
 /** The command that binds the data, ready for a shell. */
 export function bindCommand(binding: string, node = 'NODE'): string {
+  return `skein volume bind ${shellName(binding)} ${node}`
+}
+
+/** A binding's name as its users type it. */
+export function shellName(binding: string): string {
   const name = unscopedData(binding)
-  return `skein volume bind ${/^[-\w./@]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`} ${node}`
+  return /^[-\w./@]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`
 }
 
 function fillForSlot(text: string, spec: ResolvedServiceSpec, service: string, slot: number): string {

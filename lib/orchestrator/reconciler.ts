@@ -19,6 +19,8 @@ import { deathsText } from './node-death.js'
 import { earlier, type PlanStep } from './plan.js'
 import { planReaping } from './reaper.js'
 import { planServices } from './replicated.js'
+import { planCopies } from './volumes/plan-copies.js'
+import { planTransfers } from './volumes/plan-transfers.js'
 import { waitsFor } from './waiting.js'
 
 export interface ReconcilerDeps {
@@ -171,6 +173,8 @@ export class Reconciler {
     const stages: readonly (() => Iterable<PlanStep>)[] = [
       () => planEnforcement(view()),
       () => planJobRuns(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }),
+      () => planCopies(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }),
+      () => planTransfers(view(), time.now()),
       () => planServices(view(), time.now(), silence),
       () => (waitMs > 0 ? [] : reporting(placementSteps(view(), time.now()), reports)),
       () => planReaping(view(), time.now(), silence),

@@ -1,6 +1,7 @@
 /** Explains why a task is held in desired state `ready`. Pure. */
 import { isTerminal, type Task, taskId } from '../model/task.js'
-import { waitsForData } from '../model/volume.js'
+import { dataWords, waitsForData } from '../model/volume.js'
+import { transferHolding } from '../store/nouns/transfer/queries.js'
 import type { View } from '../store/view.js'
 import { fencedInMs, type Silence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
@@ -9,6 +10,9 @@ import { isServing, nodeIsGone } from './task-facts.js'
 
 /** Returns a human-readable reason, or undefined if nothing delays the task. */
 export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {
+  const transfer = task.observed === 'pending' ? transferHolding(view, task) : undefined
+  if (transfer !== undefined)
+    return `waits for the ${transfer.kind} of its ${dataWords(transfer.names[0] ?? '')} to ${transfer.to.nodeName}`
   if (task.desired !== 'ready' || isTerminal(task.observed)) return undefined
   // Every delay ends by itself, but this wait needs the remedy that the task's message gives.
   if (task.observed === 'preparing' && waitsForData(task.message)) return undefined

@@ -1,6 +1,7 @@
 /** Places the tasks that have volumes or created paths: each goes to the node that has its data. Pure. */
 import type { Task } from '../model/task.js'
 import { dataOf, keyOf } from '../model/volume.js'
+import { transferHolding } from '../store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../store/nouns/volume/queries.js'
 import type { View } from '../store/view.js'
 import { type Group, groupKeyOf } from './groups.js'
@@ -34,8 +35,10 @@ export class VolumePlacer {
     this.#place = place
   }
 
-  *place(group: Group): Generator<PlacementStep, void> {
-    if (dataOf(group.spec, group.service, 1).length === 0) return yield this.#place(group)
+  *place(all: Group): Generator<PlacementStep, void> {
+    if (dataOf(all.spec, all.service, 1).length === 0) return yield this.#place(all)
+    const isFree = (task: Task | undefined): boolean => task === undefined || transferHolding(this.#view, task) === undefined
+    const group = { ...all, tasks: all.tasks.filter((handle) => isFree(this.#view.task(handle))) }
     const unbound = yield* this.#placeBound(group)
     if (unbound.length === 0) return
     const ofFirstSlot = tiedVolumes(this.#view, { ...group, slot: 1 })

@@ -12,6 +12,7 @@ import { namespaceColumn } from '../output.js'
 import { type Column, labelTexts } from '../print.js'
 import { shownCall } from '../progress.js'
 import type { Session } from '../session.js'
+import { TransferProgress } from '../transfer-progress.js'
 import { removeEach } from './remove-each.js'
 import type { WaitOptions } from './service-wait.js'
 import { taskColumns } from './task.js'
@@ -25,6 +26,10 @@ export function addNodeCommands(program: Command, act: Act): void {
   add('drain <node>', 'move its tasks elsewhere, give it no new ones, and wait until its processes have ended')
     .option('-d, --detach', 'do not wait')
     .option('--hold <duration>', 'let tasks that no other node can take run this long, as 60s; then all are stopped', duration)
+    .option(
+      '--move-volumes',
+      'first move its volumes and bound directories to other nodes; this is waited for even with --detach',
+    )
     .action(act(drain))
   add('pause <node>', 'give it no new tasks; those that run stay').action(act(setAvailability('pause')))
   add('activate <node>', 'give it tasks again').action(act(setAvailability('activate')))
@@ -87,10 +92,15 @@ async function inspect(session: Session, ref: string): Promise<ExitCode> {
 async function drain(
   session: Session,
   ref: string,
-  { detach = false, hold }: WaitOptions & { readonly hold?: number },
+  { detach = false, hold, moveVolumes }: WaitOptions & { readonly hold?: number; readonly moveVolumes?: boolean },
 ): Promise<ExitCode> {
   const { nodes } = await session.cluster()
-  let node = await nodes.drain(ref, { ...session.call, ...(hold !== undefined && { timeoutMs: hold }) })
+  const begin = async (): Promise<Node> => {
+    using progress = new TransferProgress(session)
+    const moves = moveVolumes && { moveVolumes, onProgress: progress.onProgress }
+    return await nodes.drain(ref, { ...session.call, ...(hold !== undefined && { timeoutMs: hold }), ...moves })
+  }
+  let node = await begin()
   if (!detach) {
     await (await session.cluster()).waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }], shownCall(session))
     node = await nodes.get(node.id, session.call)

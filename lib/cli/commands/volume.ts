@@ -5,6 +5,7 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print.js'
 import type { Session } from '../session.js'
 import { removeEach } from './remove-each.js'
+import { addTransferCommands } from './volume-transfers.js'
 
 export function addVolumeCommands(program: Command, act: Act): void {
   const volume = program.command('volume').description('named volumes of containers, and the nodes that have their data')
@@ -17,6 +18,7 @@ export function addVolumeCommands(program: Command, act: Act): void {
   add('rm <volume...>', 'delete volumes that no service uses, with their data')
     .option('-f, --force', 'forget a volume whose node is down or gone; its services start again with an empty one')
     .action(act(remove))
+  addTransferCommands(add, act)
 }
 
 const columns: readonly Column<Volume>[] = [

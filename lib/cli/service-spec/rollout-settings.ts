@@ -61,6 +61,20 @@ export const rolloutSettings: readonly Setting[] = [
     none: [''],
   }),
   value('pre-deploy-timeout <duration>', 'preDeploy.timeoutMs', 'how long that command may run', { ...asDuration, none: ['0'] }),
+  value(
+    'backup-cron <cron>',
+    'backup.cron',
+    'copy the bound data to another node at these times, as "0 3 * * *"',
+    asOptionalText,
+  ),
+  value('backup-timezone <zone>', 'backup.timezone', 'as Europe/Berlin', { ...asOptionalText, fallback: 'UTC' }),
+  value('backup-keep <n>', 'backup.keep', 'copies to keep', { ...asCount, none: [''] }),
+  value('backup-before <command>', 'backup.before', 'a shell command that runs in the task before each copy', {
+    ...asCommand,
+    parse: (text) => ['/bin/sh', '-c', text],
+    none: [''],
+  }),
+  value('backup-timeout <duration>', 'backup.timeoutMs', 'how long that command may run', { ...asDuration, none: ['0'] }),
 ]
 
 export const jobSettings: readonly Setting[] = [

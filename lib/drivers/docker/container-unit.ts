@@ -27,6 +27,7 @@ export interface ContainerParts {
   readonly logger: Logger
   /** Limits how many heavy requests the engine gets at once. */
   inTurn<T>(request: () => Promise<T>): Promise<T>
+  wasPausedWithin(ms: number): boolean
   /** Reports a failed request, which may mean that the engine is in trouble. */
   failed(): void
   entered(phase: ContainerPhase): void
@@ -129,6 +130,10 @@ export class ContainerUnit implements Unit {
 
   exec(command: readonly string[], options: ExecOptions): Promise<number> {
     return execIn(this.#parts.engine, this.#parts.id, command, options)
+  }
+
+  wasPausedWithin(ms: number): boolean {
+    return this.#parts.wasPausedWithin(ms)
   }
 
   async stats(signal: AbortSignal): Promise<UnitStats> {

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { mkdir } from 'node:fs/promises'
+import { mkdir, rm } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../base/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
@@ -25,6 +25,7 @@ import {
   imageHealthOf,
   type NetworkUser,
 } from './create-body.js'
+import type { DockerData } from './data/docker-data.js'
 import { DefaultBridge, defaultBridgeName } from './default-bridge.js'
 import { Engine, ignoring, statusOf } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
@@ -37,6 +38,7 @@ import { LogBounds } from './log-bounds.js'
 import { Names, type Naming } from './names.js'
 import { Networks } from './networks.js'
 import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
+import { Pauses } from './pauses.js'
 import { PayloadFiles } from './payload-files.js'
 import { SentFiles } from './sent-files.js'
 import { TaskData } from './task-data.js'
@@ -118,6 +120,8 @@ class DockerDriver {
   /** Preparations and sweeps under way. `close` waits for them, because they may still have something to remove. */
   readonly #pending = new Set<Promise<unknown>>()
   #hasLeftovers = false
+  readonly #pauses = new Pauses()
+  #transfers: Promise<DockerData> | undefined
 
   constructor(settings: DockerSettings, store: DockerStore, host: DriverHost) {
     this.#store = store
@@ -158,6 +162,26 @@ class DockerDriver {
 
   get dir(): string | undefined {
     return this.#dir
+  }
+
+  transfers(): Promise<DockerData> {
+    const { node, dir } = this.#host
+    const { data: host, cluster, nodeName = () => node } = this.#store.host
+    if (host === undefined) return Promise.reject(new Error('the peer is still starting'))
+    const reserve = async (task: string) => {
+      this.#tasks.add(task)
+      const dir = await this.#files.scratch(task)
+      const release = async (): Promise<void> => {
+        this.#tasks.delete(task)
+        this.#hasLeftovers = true
+        await rm(dir, { recursive: true, force: true })
+      }
+      return { dir, release }
+    }
+    const setPaused = (container: string, isPaused: boolean) => this.#pauses.set(this.#engine, container, isPaused)
+    const world = { engine: this.#engine, node, dir, host, cluster, nodeName, reserve, setPaused }
+    this.#transfers ??= import('./data/docker-data.js').then(({ DockerData }) => new DockerData(world))
+    return this.#transfers
   }
 
   checkHost(): Promise<readonly HostProblem[]> {
@@ -202,6 +226,8 @@ class DockerDriver {
       for (const task of this.#watch.info === undefined ? [] : tasks) {
         const found = await this.#ownContainer(task)
         if (found === undefined || found.State.Status === 'created') continue
+        // The last peer died while it took a copy.
+        if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false)
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
         await this.#data.adopt(task, found)
         this.#sent.adopt(task, found.Image)
@@ -234,6 +260,7 @@ class DockerDriver {
   async close(): Promise<void> {
     const timer = setTimeout(() => this.#engine.close(), answerWithinMs)
     await this.#hostCheck.close()
+    await (await this.#transfers)?.close()
     await Promise.allSettled(this.#pending)
     if (this.#hasLeftovers) await this.#sweep()
     if (this.#host.dir === undefined) await this.#data.removeAll().catch((error: unknown) => this.#sweepLater(error))
@@ -382,6 +409,7 @@ class DockerDriver {
       shelf: this.#shelf,
       logger: this.#host.logger,
       inTurn: this.#inTurn,
+      wasPausedWithin: (ms) => this.#pauses.wasWithin(id, ms),
       failed: () => this.#failed(),
       entered: (phase) => this.#names.entered(task.id, phase),
       awaitPredecessors: async (signal) => {

@@ -10,6 +10,7 @@ import type { EngineStore, EngineStoreHost, HostProblem } from '../engine-store.
 import { Builds } from './build/builds.js'
 import { BuildCache } from './build/cache.js'
 import { askHelper, type CredentialHelpers } from './credential-helpers.js'
+import type { DockerData } from './data/docker-data.js'
 import type { Engine } from './engine.js'
 import { ImageLedger } from './image-ledger.js'
 import { loadImage } from './image-load.js'
@@ -34,6 +35,7 @@ export interface StoreDriver {
   readonly engine: Engine
   readonly dir: string | undefined
   checkHost(): Promise<readonly HostProblem[]>
+  transfers(): Promise<DockerData>
   withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void>
 }
 
@@ -110,6 +112,11 @@ export class DockerStore implements EngineStore {
     removeVolume: async ({ name }, signal) => removeVolume(this.#engine(), name, signal),
   }
 
+  readonly data: NonNullable<EngineStore['data']> = async () => ({
+    ...(await this.#driver().transfers()).calls,
+    fetchImage: ({ task, spec }, signal) => this.ensureImage({ id: task, spec }, signal).then(() => null),
+  })
+
   constructor(driver: () => StoreDriver, helpers: CredentialHelpers = {}) {
     this.#helpers = helpers
     this.#driver = driver
@@ -132,7 +139,7 @@ export class DockerStore implements EngineStore {
   }
 
   /** Pulls the task's image unless the engine has it. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED */
-  async ensureImage({ id, spec }: Assigned, signal: AbortSignal): Promise<ReadyImage> {
+  async ensureImage({ id, spec }: Pick<Assigned, 'id' | 'spec'>, signal: AbortSignal): Promise<ReadyImage> {
     const { image = '', localImage, container: { platform } = {} } = spec
     const engine = this.#engine()
     try {

@@ -45,6 +45,11 @@ export class PayloadFiles {
     return { dir, mounts }
   }
 
+  /** An empty directory that `keepOnly` treats as the task's. */
+  scratch(task: string): Promise<string> {
+    return mkdtemp(join(this.#root, this.#prefix + digest(task)))
+  }
+
   async remove({ id, spec, secrets, configs }: Assigned): Promise<void> {
     if (spec.secrets.length + spec.configs.length + secrets.size + configs.size === 0) return
     await this.#removeAll((await this.#list()).filter(({ task }) => task === digest(id)))

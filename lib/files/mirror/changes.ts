@@ -60,7 +60,10 @@ export function frameOf(change: Change): Buffer {
 }
 
 /** Gathers small frames. Progress is passed on at once. */
-export async function* framesOf(changes: Iterable<Change> | AsyncIterable<Change>, leastBytes = batchBytes): AsyncGenerator<Buffer> {
+export async function* framesOf(
+  changes: Iterable<Change> | AsyncIterable<Change>,
+  leastBytes = batchBytes,
+): AsyncGenerator<Buffer> {
   let held: Buffer[] = []
   let bytes = 0
   for await (const change of changes) {

@@ -13,7 +13,7 @@ export type MoverCommand =
   | { readonly type: 'receive'; readonly bytesMax?: number | undefined }
   /** Takes a receiver's inventory. */
   | { readonly type: 'learn' }
-  | ({ readonly type: 'send' } & SendOptions)
+  | ({ readonly type: 'send'; readonly node: string } & SendOptions)
 
 export interface RootLook {
   readonly state: 'missing' | 'empty' | 'data'
@@ -22,7 +22,7 @@ export interface RootLook {
 }
 
 /** A command is one line of JSON, padded to this length. */
-export const commandBytes = 256
+export const commandBytes = 512
 
 export function moverProgram(): string {
   return fileURLToPath(import.meta.url).replace(/[^\\/]*$/, 'skein-mover.js')

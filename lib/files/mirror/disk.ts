@@ -109,11 +109,12 @@ export function removeTree(path: string): void {
   const stats = lstatIn(path)
   if (stats === undefined) return
   const at = bytesOf(path)
-  if (!stats.isDirectory()) return unlinkSync(at)
-  for (const name of readdirSync(at, 'latin1')) removeTree(`${path}/${name}`)
+  const isDirectory = stats.isDirectory()
+  for (const name of isDirectory ? readdirSync(at, 'latin1') : []) removeTree(`${path}/${name}`)
   try {
-    rmdirSync(at)
+    if (isDirectory) rmdirSync(at)
+    else unlinkSync(at)
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EBUSY') throw error
+    if (!isDirectory || (error as NodeJS.ErrnoException).code !== 'EBUSY') throw error
   }
 }

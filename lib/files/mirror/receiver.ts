@@ -64,7 +64,9 @@ export class Receiver {
           yield change
         }
         if (Math.max(writtenBytes, 'totalBytes' in change ? change.totalBytes : 0) > bytesMax)
-          throw new Refusal("the data is larger than what the namespace's quota volumeCopyBytes leaves; discard copies, or ask the cluster's admin")
+          throw new Refusal(
+            "the data is larger than what the namespace's quota volumeCopyBytes leaves; discard copies, or ask the cluster's admin",
+          )
       }
     } finally {
       this.#closeFile()

@@ -47,7 +47,9 @@ async function* answer(command: MoverCommand, socket: Socket): AsyncGenerator<Bu
     const { code, message } = error as NodeJS.ErrnoException
     if (!(error instanceof Refusal) && (code === undefined || socket.destroyed)) throw error
     const isFull = code === 'ENOSPC' || code === 'EDQUOT'
-    yield frameOf({ type: 'refusal', why: isFull ? 'the disk is full; free some space there' : message })
+    const why = isFull ? 'the disk is full; free some space there' : message
+    // The receiver passes a sender's refusal on.
+    yield frameOf({ type: 'refusal', why: command.type === 'send' ? `${command.node}: ${why}` : why })
     // Closing with unread input would reset the connection before the peer has read the refusal.
     socket.resume()
   }

@@ -1,6 +1,16 @@
 /** Reads trees of files that a running task may change. It follows no link, not even one that replaces a directory meanwhile. */
 import { spawnSync } from 'node:child_process'
-import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readlinkSync, readSync } from 'node:fs'
+import {
+  type BigIntStats,
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  readSync,
+} from 'node:fs'
 import { type Entry, mirrorBlockBytes, Refusal, shownPath } from './changes.js'
 
 export interface Found {
@@ -23,7 +33,8 @@ export function bytesOf(path: string): Buffer {
 export function* walk(roots: readonly string[]): Generator<Found> {
   for (const [index, root] of roots.entries()) {
     const stats = lstatSync(root, { bigint: true, throwIfNoEntry: false })
-    if (stats?.isSymbolicLink()) throw new Refusal('the path is a symbolic link, which leads outside its directory; mount what it leads to')
+    if (stats?.isSymbolicLink())
+      throw new Refusal('the path is a symbolic link, which leads outside its directory; mount what it leads to')
     if (stats !== undefined) yield* visit(Buffer.from(root), String(index), { device: stats.dev, linked: new Map() })
   }
 }

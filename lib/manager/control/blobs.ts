@@ -11,6 +11,7 @@ import type { Params, Result } from '../../contract/control.js'
 import { blobBytesMax, blobReservedMs, blobsOfTask, type StoredBlob } from '../../model/blob.js'
 import { inNamespace } from '../../model/namespace.js'
 import { isTerminal, taskId } from '../../model/task.js'
+import { slotsComingTo } from '../../orchestrator/volumes/targets.js'
 import { makeSealKey } from '../../security/index.js'
 import type { Op } from '../../store/command.js'
 import { refuseAbove } from '../../store/level-reached.js'
@@ -65,7 +66,9 @@ export function blobHandlers(world: ControlWorld, { submit }: Writer): Handlers<
     },
     'blobs.locate': async ({ ref, task: id, digest, isDoubted }) => {
       const view = store.view()
-      const task = [...view.tasksOfNode(ref)].find((each) => !isTerminal(each.observed) && taskId(each) === id)
+      const task =
+        [...view.tasksOfNode(ref)].find((each) => !isTerminal(each.observed) && taskId(each) === id) ??
+        slotsComingTo(view, ref).find((slot) => taskId({ ...slot, generation: 0 }) === id)
       const spec = task && view.spec(task.service, task.specVersion)?.task
       const blob = spec && withLayers(view, blobsOfTask(spec), spec.namespace).find((each) => each.digest === digest)
       if (blob === undefined) throw missingBlob(digest)

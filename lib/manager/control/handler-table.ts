@@ -28,6 +28,7 @@ import { storedImageHandlers } from './stored-images.js'
 import { accessTask } from './task-access.js'
 import { taskHandlers } from './tasks.js'
 import { topicHandlers } from './topics.js'
+import { transferHandlers } from './transfers.js'
 import { refuseUnboundVolumes, volumeHandlers } from './volumes.js'
 import { watch } from './watch.js'
 import type { ControlWorld } from './world.js'
@@ -79,6 +80,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...blobHandlers(world, { submit, once }),
     ...imageHandlers(world, { submit, once }),
     ...storedImageHandlers(world, { submit, once }),
+    ...transferHandlers(world, { submit, once }),
     ...volumeHandlers(world, { submit, once }),
     ...namespaceHandlers(view, { submit, once }, (name) => refuseUnboundVolumes(world, name)),
     ...networkHandlers({ view, submit, once }),

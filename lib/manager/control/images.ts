@@ -12,6 +12,7 @@ import type { Node } from '../../model/node.js'
 import { scopeOf } from '../../model/scope.js'
 import { rank, type Task } from '../../model/task.js'
 import { invalid } from '../../model/validate.js'
+import { slotsComingTo } from '../../orchestrator/volumes/targets.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import type { View } from '../../store/view.js'
 import { checkLogin } from '../engines/check-login.js'
@@ -39,7 +40,11 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
       return { ...pinned, ...(warnings.length > 0 && { warnings }) }
     },
     'images.credentials': async ({ ref, image, tenant }) => {
-      if (tasksAwaiting(store.view(), ref, image, tenant).length === 0) return null
+      const coming = slotsComingTo(store.view(), ref).map(
+        ({ service, specVersion }) => store.view().spec(service, specVersion)?.task,
+      )
+      const isComing = coming.some((task) => task?.image === image && task.namespace === tenant)
+      if (tasksAwaiting(store.view(), ref, image, tenant).length === 0 && !isComing) return null
       return credentialsFor(world, parseImage(image).registry, tenant) ?? null
     },
     'images.progress': async ({ ref, image, words, tenant }, context) => {

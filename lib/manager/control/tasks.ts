@@ -11,7 +11,7 @@ import { findNode, findService, findTask } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import { type NamespaceView, within } from '../../store/within.js'
-import { homesNote } from '../volumes/homes-note.js'
+import { copyNote, homesNote } from '../volumes/homes-note.js'
 import type { Handlers } from './handlers.js'
 import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present.js'
 
@@ -212,7 +212,7 @@ function why(view: View, record: TaskRecord, world: TaskHandlersWorld, principal
   const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
   const reason = world.waitsFor(record) ?? (task.why === '' ? 'no reason recorded' : task.why)
-  const volumes = homesNote(view, record, reason)
+  const volumes = homesNote(view, record, reason) + copyNote(view, record, world.store.time.peek())
   const turn = record.observed === 'pending' ? world.turn(record) : undefined
   const line = turn === undefined ? '' : `; ${describeTurn(turn, homeOf(principal) === undefined)}`
   const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}${volumes}${line}`

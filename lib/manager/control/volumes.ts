@@ -8,13 +8,16 @@ import { inNamespace, namespaceOf, type Sight, sees } from '../../model/namespac
 import { newServiceSpec } from '../../model/new-spec.js'
 import { isTerminal } from '../../model/task.js'
 import { dataOf, dataWords, isPath, namedSourceOf, scopedData, sourceOf, unscopedData, volumesOf } from '../../model/volume.js'
+import type { Op } from '../../store/command.js'
 import { findNode } from '../../store/index.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import { refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
+import { refuseBusy } from '../../store/nouns/transfer/ends.js'
 import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { admitTask } from '../volumes/admit.js'
 import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
+import { holdsCopy } from '../volumes/places.js'
 import { type BindOp, rebindOps } from '../volumes/rebind.js'
 import { reserveOps } from '../volumes/reserve.js'
 import { keptOps, releasedBindings } from '../volumes/sent-files.js'
@@ -40,11 +43,20 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       once(context, async () => {
         const volume = await findVolume(world, bindingNamed(view(), context, given))
         const { name } = volume
-        if (!(await isLost(world, volume))) await deleteData(world, volume, context)
+        refuseBusy(view(), [name])
+        const isReached = !(await isLost(world, volume))
+        // What a move has kept may be all that is left of a lost volume.
+        const sources = [...view().spares()].filter(
+          ({ kind, names }) => isReached && kind === 'source' && names.every((each) => each === name),
+        )
+        if (isReached) await deleteData(world, volume, context)
         else if (!force) {
           throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), shown(volume)), { what: 'node is down' })
         }
-        await submit([{ op: 'volume.forget', name }], context)
+        await submit(
+          [...sources.map(({ id, kind }): Op => ({ op: 'spare.drop', id, kind })), { op: 'volume.forget', name }],
+          context,
+        )
       }),
     'volumes.bind': async ({ name: given, node, empty }, context) => {
       const name = bindingNamed(view(), context, given)
@@ -204,7 +216,7 @@ async function listVolumes({ store, engines }: VolumeWorld): Promise<readonly Vo
     for (const { name, driver, mountpoint, labels, isOurs, isOnNodeDisk } of answer.filter((each) => !ofPaths.has(each.name))) {
       const home = homeOf(view, name)
       const isAdopted = home === undefined ? view.volume(name) !== undefined && !isOnNodeDisk : home.node === node.id
-      if (!isOurs && !isAdopted) continue
+      if ((!isOurs && !isAdopted) || holdsCopy(name)) continue
       if (!copies.has(name)) copies.set(name, [])
       copies.get(name)?.push({ node: node.id, nodeName: node.name, driver, mountpoint, labels })
     }

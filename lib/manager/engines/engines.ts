@@ -2,7 +2,8 @@ import * as v from 'valibot'
 import { abortable } from '../../base/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { bytes, count } from '../../contract/schemas.js'
+import { offerSchema } from '../../contract/peers/bulk.js'
+import { count } from '../../contract/schemas.js'
 import type { EngineCalls, EngineMethod } from '../../drivers/engine-store.js'
 import { meetsConstraints } from '../../model/constraints.js'
 import { closedSocketWords, engineDriverOf } from '../../model/driver-status.js'
@@ -27,6 +28,7 @@ export interface Answered<M extends EngineMethod> {
 const digest = v.pipe(v.string(), v.regex(digestForm))
 const words = v.string()
 const saved = v.object({ digest, blobs: v.array(v.object({ digest, sizeBytes: count })) })
+const size = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 
 /** Workers are not trusted, and parts of their answers end up in specs. */
 const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
@@ -78,6 +80,27 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   ),
   listSlotVolumes: v.array(v.object({ name: words, service: words, slot: v.number() })),
   removeVolume: v.null(),
+  lookAtData: v.array(v.object({ state: v.picklist(['missing', 'empty', 'data']), identity: words })),
+  fetchImage: v.null(),
+  offerPass: offerSchema,
+  startPass: v.null(),
+  readPass: v.object({
+    doneBytes: size,
+    totalBytes: size,
+    changedBytes: v.exactOptional(size),
+    failure: v.exactOptional(
+      v.object({
+        why: v.pipe(
+          words,
+          v.transform((why) => why.slice(0, 1_000)),
+        ),
+        isFinal: v.boolean(),
+      }),
+    ),
+  }),
+  offerUpload: offerSchema,
+  endData: v.null(),
+  discardData: v.null(),
 }
 
 /** The leader's access to the container engines of the nodes. */

@@ -7,9 +7,18 @@ import { inNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import { isOneOff } from '../../model/one-off.js'
 import { isTerminal, type Task } from '../../model/task.js'
-import { dataWaitWords, isPath, sourceOf, unboundAction, unboundWords, type VolumeBinding } from '../../model/volume.js'
+import {
+  dataWaitWords,
+  dataWords,
+  isPath,
+  sourceOf,
+  unboundAction,
+  unboundWords,
+  type VolumeBinding,
+} from '../../model/volume.js'
 import { bindingsOfPath } from '../../scheduler/index.js'
 import type { Op } from '../../store/command.js'
+import { occupantOf } from '../../store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, dataOfTask, hasMarks, homeOf, homesOfTask, lastRunOf } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import type { ControlWorld } from '../control/world.js'
@@ -39,6 +48,8 @@ export async function admitTask(
   // The node is about to be told to stop such a task.
   if (task?.node !== ref || node === undefined || isTerminal(task.observed)) return waiting()
   if (homesOfTask(view, task).some((home) => home.node !== ref)) return waiting(displaceOps(view, [task]))
+  const occupied = occupiedWhy(view, task)
+  if (occupied !== undefined) return waiting(explainOps(view, task, occupied))
   const mounted = mountedBy(view, task)
   const sources = mounted.map(({ binding }) => sourceOf(binding.name))
   const isFirstUse = hasMarks(view) && mounted.some(({ binding }) => isSought(binding, task))
@@ -72,6 +83,17 @@ export async function admitTask(
   )
   const isGlobal = view.spec(task.service, task.specVersion)?.mode.isGlobal === true
   return { admission: { type: 'go', existing, isGlobal }, ops: [...ops, ...unboundOps(view, task, node, imagePaths)] }
+}
+
+/** A task must not take for its data what a transfer is writing, or has left behind. */
+function occupiedWhy(view: View, task: Task): string | undefined {
+  for (const { name, source } of dataOfTask(view, task)) {
+    const occupant = occupantOf(view, task.node ?? '', source)
+    if (occupant === undefined) continue
+    const remedy = 'phase' in occupant || occupant.isDropped ? 'that ends by itself' : 'see `skein volume copies`'
+    return `a transfer has other data in the place of the ${dataWords(name)} on its node; ${remedy}`
+  }
+  return undefined
 }
 
 /** The task's own bindings. For a path that has no data under its own binding, another service's binding on the node counts. */

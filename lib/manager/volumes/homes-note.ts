@@ -1,7 +1,10 @@
 /** What `task why` says about a task's bound data. Pure. */
+
 import type { Task } from '../../model/task.js'
-import { bindCommand, dataWords, unknownNode } from '../../model/volume.js'
+import { ageText } from '../../model/transfer.js'
+import { bindCommand, dataWords, shellName, unknownNode, waitsForData } from '../../model/volume.js'
 import { homesFor } from '../../scheduler/index.js'
+import { copiesOf, nodeOfSpare } from '../../store/nouns/transfer/queries.js'
 import { homesOfTask } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 
@@ -20,4 +23,17 @@ export function homesNote(view: View, task: Task, reason: string): string {
   const first = away === undefined ? '' : `bring ${away.nodeName} back, or `
   const command = bindCommand(stuck.volume, away === undefined ? homes[0]?.nodeName : undefined)
   return `${notes.join('')}; ${first}copy the data and run \`${command}\`, with --empty to start without it`
+}
+
+/** Offers the newest copy to a task whose data is out of reach. skein never falls back to a copy by itself. */
+export function copyNote(view: View, task: Task, nowMs: number): string {
+  for (const { volume, node } of homesOfTask(view, task)) {
+    const isLost = (view.node(node)?.state ?? 'down') === 'down'
+    if (!isLost && !(task.observed === 'preparing' && waitsForData(task.message))) continue
+    const copy = copiesOf(view, volume).find((each) => nodeOfSpare(view, each)?.state === 'ready')
+    if (copy === undefined) continue
+    const command = `skein volume restore ${shellName(volume)}`
+    return `; the newest copy of the ${dataWords(volume)} is ${ageText(nowMs - copy.atMs)} old, on ${copy.nodeName}: \`${command}\` starts from it, without the later changes`
+  }
+  return ''
 }

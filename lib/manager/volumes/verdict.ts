@@ -29,6 +29,10 @@ const go: DataVerdict = { type: 'go' }
 export function judgeData(question: DataQuestion): DataVerdict {
   const { binding, isWritten, here } = question
   if (binding.awaits === 'creation') return go
+  if (binding.awaits === 'restore')
+    return wait(
+      `a restore has overwritten a part of the ${dataWords(binding.name)}; repeat the restore or the import, or start with what it holds with \`${bindCommand(binding.name, here.nodeName)}\``,
+    )
   const verdict = binding.hasData ? judgeUsed(question) : judgeFirstUse(question)
   const { writers } = here.finding
   const isNew = !binding.hasData || binding.awaits === 'writers'

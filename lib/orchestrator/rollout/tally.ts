@@ -5,6 +5,7 @@ import { isUnderWay, type Rollout } from '../../model/rollout.js'
 import { isTerminal, type Task } from '../../model/task.js'
 import { waitsForData } from '../../model/volume.js'
 import { isHomeless } from '../../scheduler/index.js'
+import { transferHolding } from '../../store/nouns/transfer/queries.js'
 import { earlier } from '../plan.js'
 import { startsAtMs } from '../restart.js'
 import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
@@ -148,6 +149,7 @@ export class Tally implements Counts {
     else if (task === undefined) this.isMoving = true
     else if (this.#isOverdue(task)) return
     else if (!this.#isUnplaced(task) || this.#waitsForStop(place, task)) this.isMoving = true
+    else if (transferHolding(this.#course.view, task) !== undefined) this.isMoving = true
     else if (this.#wasUnplacedAnyway(place)) return
     this.down++
     this.open++

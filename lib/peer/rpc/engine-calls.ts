@@ -4,7 +4,9 @@ import * as v from 'valibot'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { headOf } from '../../contract/call-options.js'
 import type { ControlCaller } from '../../contract/control.js'
+import type { Bulk } from '../../contract/peers/bulk.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
+import type { DataHost } from '../../drivers/engine-data.js'
 import type { EngineMethod, EngineStoreHost } from '../../drivers/engine-store.js'
 import type { FilesReport } from '../../model/files.js'
 import { read } from './read-parameters.js'
@@ -14,14 +16,27 @@ const requestSchema = v.object({ method: v.string(), params: v.looseObject({}) }
 /** Handles `agent.engine`. Only managers may call it, and they have validated the parameters. */
 export async function callEngine(drivers: readonly RuntimeDriver[], request: unknown, signal: AbortSignal): Promise<unknown> {
   const { method, params } = read(requestSchema, request)
-  const calls = drivers.find(({ store }) => store !== undefined)?.store?.calls
+  const store = drivers.find(({ store }) => store !== undefined)?.store
+  const calls = Object.hasOwn(store?.calls ?? {}, method) ? store?.calls : await store?.data?.()
   if (calls === undefined || !Object.hasOwn(calls, method))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `no engine here answers ${method}`, { what: 'engine' })
-  return await calls[method as EngineMethod](params as never, signal)
+  return await (calls as unknown as Record<EngineMethod, (params: never, signal: AbortSignal) => unknown>)[
+    method as EngineMethod
+  ](params as never, signal)
 }
 
 /** Long enough for an election, so that a leader change does not reject a task. */
 const credentialsWithinMs = 30_000
+
+export function dataHost(caller: ControlCaller, ref: string, bulk: Bulk): DataHost {
+  return {
+    offer: (served) => bulk.offer(served),
+    read: (offer, params, signal) => bulk.read(offer, params, signal),
+    write: (offer, params, chunks, signal) => bulk.write(offer, params, chunks, signal),
+    confirm: (id, pass, signal) =>
+      caller.call('volumes.confirm', { ref, id, ...(pass !== undefined && { pass }) }, headOf('volumes', { signal })),
+  }
+}
 
 export function engineStoreHost(caller: ControlCaller, cluster: string, ref: string, nodeName: () => string): EngineStoreHost {
   return {

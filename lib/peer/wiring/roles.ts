@@ -18,7 +18,7 @@ import { freeDiskBytes } from '../host/system-world.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
 import { throwIfStopping } from '../parts.js'
 import { RoleChange } from '../role-change.js'
-import { engineStoreHost, filesReporter } from '../rpc/engine-calls.js'
+import { dataHost, engineStoreHost, filesReporter } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { shelfAsker } from '../rpc/shelf-calls.js'
 import { taskAsker } from '../rpc/task-access.js'
@@ -108,7 +108,12 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   const blobs = taskBlobs({ bulk: peer.bulk, clock: peer.clock }, caller, peer.id, peer.theShelf())
   const scratchDir = (): Promise<string> => peer.theShelf().scratchDir()
   for (const { store } of peer.options.drivers)
-    store?.connect({ ...engineStoreHost(caller, peer.known().cluster, peer.id, () => peer.known().name), blobs, scratchDir })
+    store?.connect({
+      ...engineStoreHost(caller, peer.known().cluster, peer.id, () => peer.known().name),
+      blobs,
+      scratchDir,
+      data: dataHost(caller, peer.id, peer.bulk),
+    })
   const reportFiles = filesReporter(caller, peer.id)
   peer.agent = new Agent({
     node: peer.id,

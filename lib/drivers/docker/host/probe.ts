@@ -122,7 +122,7 @@ function taskOf(
 }
 
 /** The program, the directories of its libraries, and what the loader needs to find them. */
-async function pathsOfNode(): Promise<readonly string[]> {
+export async function pathsOfNode(): Promise<readonly string[]> {
   const libraries = (await readFile('/proc/self/maps', 'utf8')).match(/\/\S+\.so(?:\.[.\d]+)?$/gm) ?? []
   const usual = ['/lib', '/lib64', '/usr/lib', '/usr/lib64', '/usr/share/nodejs', '/etc/ld.so.cache']
   const all = [...new Set([process.execPath, ...usual, ...libraries.map((path) => dirname(path))])].filter((path) =>

@@ -9,6 +9,7 @@ import type { Scoped } from '../../../model/scope.js'
 import { unscopedData } from '../../../model/volume.js'
 import type { Need } from '../../operation.js'
 import type { View } from '../../view.js'
+import { sparesIn } from '../transfer/queries.js'
 import { namespaceOfData } from '../volume/queries.js'
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
@@ -53,6 +54,7 @@ export function contentsOf(view: View, namespace: string): Readonly<Record<strin
     volumes: names(view.volumes())
       .filter((name) => namespaceOfData(view, name) === namespace)
       .map(unscopedData),
+    'copies of volumes': sparesIn(view, namespace).map(({ id }) => id),
     'registry logins': [...view.registries()]
       .map(loginPlaceOf)
       .flatMap((place) => (place.namespace === namespace ? place.registry : [])),

@@ -5,6 +5,7 @@ import { memory } from '../../../base/size-text.js'
 import type { Quota, QuotaName, QuotaUse } from '../../../model/quota.js'
 import type { View } from '../../view.js'
 import { releaseBytesIn } from '../release/queries.js'
+import { sparesIn } from '../transfer/queries.js'
 import { type Demand, demandIn, labelBytes } from './demand.js'
 
 interface QuotaRow {
@@ -40,6 +41,12 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
     unit: 'bytes',
     default: 16 * mebibyte,
     used: (view, name) => sum(view.secretsIn(name), ({ sealed, labels }) => sealed.length + labelBytes(labels)),
+  },
+  volumeCopies: { unit: 'count', default: 100, used: (view, name) => sparesIn(view, name).length },
+  volumeCopyBytes: {
+    unit: 'bytes',
+    default: 50 * 1024 * mebibyte,
+    used: (view, name) => sum(sparesIn(view, name), ({ sizeBytes }) => sizeBytes),
   },
   configs: { unit: 'count', default: 500, used: (view, name) => sum(view.configsIn(name), () => 1) },
   configBytes: {

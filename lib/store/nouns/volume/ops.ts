@@ -8,6 +8,8 @@ import { isPath, type VolumeBinding } from '../../../model/volume.js'
 import { boolean, natural, oneOf, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
+import { beforeRebinding } from '../transfer/ends.js'
+import { transferHolding } from '../transfer/queries.js'
 import { boundDataOfTask, boundVolumesOfTask, hasMarks, homeOf, lastRunOf } from './queries.js'
 
 export const volumeOps = {
@@ -16,9 +18,10 @@ export const volumeOps = {
     if (draft.tables.volume(name) !== undefined) return
     const nodeName = node === undefined ? '' : draft.tables.node(node)?.name
     const awaits = node !== undefined && hasMarks(draft.tables) ? 'writers' : undefined
-    if (nodeName !== undefined) write(draft, { name, node, nodeName, hasData: true, awaits })
+    if (nodeName !== undefined) writeBinding(draft, { name, node, nodeName, hasData: true, awaits })
   }),
   'volume.forget': operation({ level: 3, fields: { name: string } }, (draft, { name }) => {
+    beforeRebinding(draft, name)
     draft.write({ kind: 'volume', key: name, record: undefined })
   }),
   /** Replaces the binding of a volume or a path. */
@@ -40,7 +43,8 @@ export const volumeOps = {
           kind: 'node',
           ref: op.node,
         })
-      write(draft, { ...op, nodeName })
+      beforeRebinding(draft, op.name, op.node)
+      writeBinding(draft, { ...op, nodeName })
     },
   ),
   /** Records that a task of this version has a volume for its image's own VOLUME. */
@@ -49,21 +53,22 @@ export const volumeOps = {
   'volume.mark': operation({ level: 5, fields: { name: string, node: string, mark: string } }, (draft, { name, node, mark }) => {
     const was = draft.tables.volume(name)
     if (was === undefined || homeOf(draft.tables, name)?.node !== node) return
-    write(draft, { ...was, hasData: true, mark, awaits: was.awaits === 'creation' ? undefined : was.awaits })
+    writeBinding(draft, { ...was, hasData: true, mark, awaits: was.awaits === 'creation' ? undefined : was.awaits })
   }),
 }
 
-/** Binds the task's volumes to the node. Returns false, and binds nothing, if one of them is on another node. */
+/** Binds the task's volumes to the node. Returns false, and binds nothing, if one of them is on another node or is being moved. */
 export function claimVolumes(draft: Draft, task: Task, { id, name: nodeName }: Node): boolean {
   const { tables } = draft
   const names = boundVolumesOfTask(tables, task)
   if (names.some((name) => (homeOf(tables, name)?.node ?? id) !== id)) return false
+  if (transferHolding(tables, task) !== undefined) return false
   for (const name of names) {
     const was = tables.volume(name)
     if (was !== undefined && was.node === undefined) continue
     // A machine that has joined again may still run the containers of its former node.
     const isRejoined = was?.hasData === true && was.node !== id && hasMarks(tables)
-    write(draft, { hasData: false, ...(isRejoined && { awaits: 'writers' }), ...was, name, node: id, nodeName })
+    writeBinding(draft, { hasData: false, ...(isRejoined && { awaits: 'writers' }), ...was, name, node: id, nodeName })
   }
   return true
 }
@@ -79,8 +84,8 @@ export function settleVolumes(draft: Draft, task: Task): void {
       const usesIt = (other: Task): boolean => !isTerminal(other.observed) && boundVolumesOfTask(tables, other).includes(name)
       if (![...tables.tasksOfNode(task.node)].some(usesIt)) draft.write({ kind: 'volume', key: name, record: undefined })
     } else if (!neverRan && (hasMarks(tables) ? hasCreated(task, name) : mayHaveRun(task))) {
-      const awaits = binding.awaits === 'writers' && !isWritten ? binding.awaits : undefined
-      if (!binding.hasData || binding.awaits !== awaits) write(draft, { ...binding, hasData: true, awaits })
+      const awaits = binding.awaits === 'restore' || (binding.awaits === 'writers' && !isWritten) ? binding.awaits : undefined
+      if (!binding.hasData || binding.awaits !== awaits) writeBinding(draft, { ...binding, hasData: true, awaits })
     }
   }
 }
@@ -109,7 +114,7 @@ export function bindPathsInUse(draft: Draft): void {
       const node = tables.node(task?.node ?? '')
       if (task === undefined || node === undefined) continue
       for (const name of boundVolumesOfTask(tables, task).filter(isPath))
-        write(draft, { name, node: node.id, nodeName: node.name, hasData: hasCreated(task, name) })
+        writeBinding(draft, { name, node: node.id, nodeName: node.name, hasData: hasCreated(task, name) })
     }
   }
 }
@@ -133,7 +138,7 @@ export function assumeImageVolumes(draft: Draft): void {
 type Given = Omit<VolumeBinding, 'mark' | 'awaits'> & { readonly [Key in 'mark' | 'awaits']?: VolumeBinding[Key] | undefined }
 
 /** Gives the record the keys of a decoded row, in their order. */
-function write(draft: Draft, { name, node, nodeName, hasData, awaits, mark }: Given): void {
+export function writeBinding(draft: Draft, { name, node, nodeName, hasData, awaits, mark }: Given): void {
   const record = { name, node, nodeName, hasData, ...(awaits && { awaits }), ...(mark !== undefined && { mark }) }
   draft.write({ kind: 'volume', key: name, record })
 }

@@ -1,0 +1,89 @@
+/** The part of `volumes` that moves, copies and restores data. */
+import { SkeinError } from '../base/errors.js'
+import { pause } from '../base/pause.js'
+import { retryClassOf } from '../base/retry.js'
+import type { Call } from '../contract/call.js'
+import { headOf, signalOf } from '../contract/call-options.js'
+import type { TransferCall, VolumeTransfer, VolumeTransfers } from '../contract/transfers.js'
+import { shellName } from '../model/volume.js'
+import type { Calls } from './calls.js'
+
+/** The engines are asked before a transfer begins, which may start containers. */
+export const beginWithinMs = 120_000
+const pollMs = 200
+
+export function transfersOver(calls: Calls): VolumeTransfers {
+  const { call } = calls
+  const begin = async (
+    name: string,
+    o: TransferCall | undefined,
+    own: readonly string[],
+    act: (head: Call) => Promise<VolumeTransfer | null>,
+  ) => {
+    const { requestId } = headOf(name, o, ['wait', 'onProgress', ...own])
+    const transfer = (await act({ requestId, deadlineMs: o?.deadlineMs ?? beginWithinMs, ...signalOf(o) })) as VolumeTransfer
+    return o?.wait === true ? await awaitTransfer(calls, transfer, o) : transfer
+  }
+  const archives = async () =>
+    (await import('./volume-archives.js')).archivesOver(calls, (transfer, o) => awaitTransfer(calls, transfer, o))
+  return {
+    move: (name, node, o) => begin('volumes.move', o, [], (head) => call('volumes.move', { name, node }, head)),
+    moveBack: (name, o) => begin('volumes.moveBack', o, [], (head) => call('volumes.moveBack', { name }, head)),
+    cancel: (name, o) => call('volumes.cancel', { name }, o),
+    transfers: (o) => call('volumes.transfers', {}, o),
+    copy: (name, o) =>
+      begin('volumes.copy', o, ['to'], (head) =>
+        call('volumes.copy', { name, ...(o?.to && { to: o.to }), forExport: false }, head),
+      ),
+    copies: (o) => call('volumes.copies', {}, o),
+    discard: async (id, o) => void (await call('volumes.discard', { id }, o)),
+    restore: (name, o) =>
+      begin('volumes.restore', o, ['to', 'copy', 'force'], (head) => {
+        const choice = { ...(o?.to && { to: o.to }), ...(o?.copy && { copy: o.copy }) }
+        return call('volumes.restore', { name, ...choice, force: o?.force ?? false }, head)
+      }),
+    async *export(name, o) {
+      yield* (await archives()).export(name, o)
+    },
+    exportFile: async (name, file, o) => (await archives()).exportFile(name, file, o),
+    import: async (name, archive, o) => (await archives()).import(name, archive, o),
+  }
+}
+
+/** Moves all bound data off a node, and waits for that. Data that is bound there meanwhile follows. */
+export async function evacuate(calls: Calls, node: string, o: Pick<TransferCall, 'signal' | 'onProgress'>): Promise<void> {
+  for (;;) {
+    const moves = await calls.call('volumes.evacuate', { node }, { deadlineMs: 5 * beginWithinMs, ...signalOf(o) })
+    if (moves.length === 0) return
+    const ends = await Promise.allSettled(moves.map((move) => awaitTransfer(calls, move, o)))
+    for (const end of ends) if (end.status === 'rejected') throw end.reason
+  }
+}
+
+/** A transfer outlives the leader, and so does this wait. */
+async function awaitTransfer({ call, clock }: Calls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
+  const endMs = clock.now() + (o.deadlineMs ?? Number.POSITIVE_INFINITY)
+  for (let [transfer, shown] = [first, '']; ; ) {
+    const { id, kind, from, to, phase, reason, failedTask } = transfer
+    const name = shellName(transfer.volumes[0] ?? '')
+    const what = `the ${kind} of ${name} from ${from} to ${to}`
+    const ended = (words: string) => new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' })
+    if (JSON.stringify(transfer) !== shown) o.onProgress?.(transfer)
+    shown = JSON.stringify(transfer)
+    if (phase === 'done') return transfer
+    if (phase === 'failed') throw ended(`${what} has failed: ${reason}`)
+    if (phase === 'cancelled') throw ended(`${what} was cancelled${reason && `: ${reason}`}`)
+    const back = kind === 'move' ? `; ${from} keeps the source, to which \`skein volume move ${name} --back\` returns` : ''
+    if (failedTask !== undefined && reason.includes(' failed on ')) throw ended(`${name} is on ${to} now, but ${reason}${back}`)
+    if (clock.now() >= endMs)
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', `${what} is still ${phase}, and goes on`, {
+        what: kind,
+        timeoutMs: o.deadlineMs ?? 0,
+      })
+    await pause(clock, pollMs, o.signal)
+    transfer = await call('volumes.transfer', { id }, signalOf(o)).catch((error: unknown) => {
+      if (retryClassOf(error) === undefined || (error as SkeinError).code === 'ERR_SKEIN_STOPPED') throw error
+      return { ...transfer, reason: `waits for the cluster: ${(error as SkeinError).code}` }
+    })
+  }
+}

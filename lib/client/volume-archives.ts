@@ -1,0 +1,149 @@
+/** Exports and imports tar archives. Loaded on first use. */
+import { type FileHandle, open, rename, stat } from 'node:fs/promises'
+import { pipeline, Readable } from 'node:stream'
+import { createGunzip } from 'node:zlib'
+import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
+import { refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
+import {
+  type ExportCall,
+  feedBytesMax,
+  haveBytesMax,
+  type TransferCall,
+  type VolumeTransfer,
+  type VolumeTransfers,
+} from '../contract/transfers.js'
+import { type Change, changesIn, framesOf, Refusal } from '../files/mirror/changes.js'
+import { Picture } from '../files/mirror/picture.js'
+import { exportPieceBytes, pieceDigestBytes, pieceDigestOf } from '../files/mirror-to-tar.js'
+import { changesOfTar } from '../files/tar-to-mirror.js'
+import type { Calls } from './calls.js'
+
+type Wait = (transfer: VolumeTransfer, o: TransferCall) => Promise<VolumeTransfer>
+
+/** The last piece of an import waits for the node's disk. */
+const stepMs = 600_000
+
+export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTransfers, 'export' | 'exportFile' | 'import'> {
+  async function* exported(name: string, have: Uint8Array, o: ExportCall = {}): AsyncGenerator<Change> {
+    refuseUnknown('volumes.export', o, ['copy', 'live', 'onProgress', 'onBytes'], sharedOptions)
+    const { live = false, signal } = o
+    const own =
+      live || o.copy !== undefined
+        ? null
+        : await call('volumes.copy', { name, forExport: true }, { deadlineMs: stepMs, ...signalOf(o) })
+    const copy = own === null ? o.copy : (await wait(own, o)).id
+    try {
+      for await (const change of changesIn(
+        caller.stream('volumes.export', { name, live, have, ...(copy && { copy }) }, signal),
+      )) {
+        if (change.type === 'progress') o.onBytes?.(change.doneBytes, change.totalBytes)
+        else yield change
+      }
+    } catch (cause) {
+      if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'the export was aborted', { what: 'export' }, { cause })
+      if (cause instanceof SkeinError) throw cause
+      throw new SkeinError(
+        'ERR_SKEIN_PRECONDITION',
+        `the export of ${name} has failed: ${messageOf(cause)}`,
+        { what: 'export' },
+        { cause },
+      )
+    } finally {
+      // A copy on another node is a scheduled one that was under way. If this call fails, the copy expires by itself.
+      if (own !== null && own.from === own.to)
+        await call('volumes.discard', { id: own.id }, { deadlineMs: 900 }).catch(() => undefined)
+    }
+  }
+  return {
+    async *export(name, o) {
+      for await (const change of exported(name, new Uint8Array(), o)) if (change.type === 'data') yield change.bytes
+    },
+    async exportFile(name, file, o) {
+      const onDisk = <T>(act: Promise<T>): Promise<T> => act.catch((cause: unknown) => Promise.reject(notWritten(file, cause)))
+      if ((await stat(file).catch(() => undefined))?.isFile() === false) throw notWritten(file, 'it is not a regular file')
+      const part = await onDisk(open(`${file}.part`, 'r+').catch(() => open(`${file}.part`, 'wx+', 0o600)))
+      let sizeBytes = 0
+      try {
+        for await (const change of exported(name, await digestsOf(part), o)) {
+          if (change.type === 'end') sizeBytes = change.totalBytes
+          for (let done = 0; change.type === 'data' && done < change.bytes.length; )
+            done += (await onDisk(part.write(change.bytes, done, change.bytes.length - done, change.at + done))).bytesWritten
+        }
+        await onDisk(part.truncate(sizeBytes).then(() => part.sync()))
+      } finally {
+        await part.close()
+      }
+      await onDisk(rename(`${file}.part`, file))
+      return sizeBytes
+    },
+    async import(name, archive, o = {}) {
+      refuseUnknown('volumes.import', o, ['to', 'force', 'outsideLinks', 'onProgress', 'onBytes'], sharedOptions)
+      const step = { deadlineMs: stepMs, ...signalOf(o) }
+      const wish = { name, force: o.force ?? false, ...(o.to && { to: o.to }) }
+      const id = await call('volumes.upload', wish, step)
+      const picture = await Picture.of(changesIn(caller.stream('volumes.inventory', { id }, o.signal)))
+      const changes = changesOfTar(await unzipped(archive, o.onBytes), picture, { allowsOutsideLinks: o.outsideLinks ?? false })
+      let offset = 0
+      try {
+        for await (const frames of framesOf(changes, feedBytesMax * 0.8)) {
+          for (let at = 0; at < frames.length; at += feedBytesMax)
+            await call('volumes.feed', { id, offset: offset + at, data: frames.subarray(at, at + feedBytesMax) }, step)
+          offset += frames.length
+        }
+      } catch (cause) {
+        const isDamaged =
+          isSkeinError(cause, 'ERR_SKEIN_BAD_MESSAGE') || String((cause as { code?: string }).code).startsWith('Z_')
+        if (!(cause instanceof Refusal) && !isDamaged) throw cause
+        // An archive that merely ends early may come again.
+        if (cause instanceof Refusal) await call('volumes.discard', { id }, step)
+        throw new SkeinError(
+          'ERR_SKEIN_INVALID_OPTION',
+          `nothing was imported into ${name}: ${messageOf(cause)}`,
+          { option: 'archive' },
+          { cause },
+        )
+      }
+      await call('volumes.feed', { id, offset, data: new Uint8Array() }, step)
+      return await wait(await call('volumes.restore', { ...wish, copy: id }, step), o)
+    },
+  }
+}
+
+async function digestsOf(file: FileHandle): Promise<Uint8Array> {
+  const [piece, digests] = [Buffer.allocUnsafe(exportPieceBytes), [] as Buffer[]]
+  while (digests.length < haveBytesMax / pieceDigestBytes) {
+    const { bytesRead } = await file.read(piece, 0, piece.length, digests.length * exportPieceBytes)
+    if (bytesRead === 0) break
+    digests.push(pieceDigestOf(piece.subarray(0, bytesRead)))
+  }
+  return Buffer.concat(digests)
+}
+
+async function unzipped(
+  archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  onBytes?: (bytes: number) => void,
+): Promise<AsyncIterable<Uint8Array>> {
+  const counted = (async function* () {
+    let bytes = 0
+    for await (const chunk of archive) {
+      bytes += chunk.length
+      onBytes?.(bytes)
+      if (chunk.length > 0) yield chunk
+    }
+  })()
+  const { value: first = new Uint8Array() } = await counted.next()
+  const whole = (async function* () {
+    yield first
+    yield* counted
+  })()
+  // The reader of the unzipped stream sees every error.
+  return first[0] === 0x1f && (first[1] ?? 0x8b) === 0x8b ? pipeline(Readable.from(whole), createGunzip(), () => {}) : whole
+}
+
+function notWritten(file: string, cause: unknown): SkeinError {
+  const why =
+    (cause as NodeJS.ErrnoException).code === 'ENOSPC'
+      ? 'the disk is full; free some space, and repeat the command'
+      : messageOf(cause)
+  return new SkeinError('ERR_SKEIN_STORAGE', `${file} cannot be written: ${why}`, { file }, { cause })
+}

@@ -1,0 +1,108 @@
+/** Answers the leader's calls about moving and copying data. Loaded on first use. */
+import { changesIn } from '../../../files/mirror/changes.js'
+import type { RootLook } from '../../../files/mirror/commands.js'
+import { isWithin } from '../../../model/transfer.js'
+import type { DataCalls, DataPlace } from '../../engine-data.js'
+import { volumeLabel } from '../labels.js'
+import { removeVolume } from '../volume-mounts.js'
+import { Incoming } from './incoming.js'
+import { Outgoing } from './outgoing.js'
+import { containersAt, findVolume, nameOf, volumeAt } from './places.js'
+import { Session, type SessionWorld } from './session.js'
+import { Upload } from './upload.js'
+
+type Calls = {
+  readonly [M in Exclude<keyof DataCalls, 'fetchImage'>]: (
+    params: DataCalls[M][0],
+    signal: AbortSignal,
+  ) => Promise<DataCalls[M][1]>
+}
+
+export class DockerData {
+  readonly #world: SessionWorld
+  /** By id and role. */
+  readonly #sessions = new Map<string, Session>()
+
+  readonly calls: Calls = {
+    lookAtData: ({ places }, signal) => this.#look(places, signal),
+    offerPass: async ({ id, places, pass, stillness }) => {
+      const session = this.#session(`${id} out`, () => new Outgoing(this.#world, places))
+      session.allow(pass, stillness)
+      return session.offer
+    },
+    startPass: async (order) => {
+      this.#session(`${order.id} in`, () => new Incoming(this.#world, order.id, order.places)).start(order)
+      return null
+    },
+    readPass: async ({ id, pass }) => {
+      const session = this.#sessions.get(`${id} in`)
+      if (session instanceof Incoming) return await session.read(pass)
+      throw new Error('the peer has restarted')
+    },
+    offerUpload: async (order) => this.#session(`${order.id} up`, () => new Upload(this.#world, order)).offer,
+    endData: ({ id }) => this.close(`${id} `),
+    discardData: (order, signal) => this.#discard(order, signal),
+  }
+
+  constructor(world: SessionWorld) {
+    this.#world = world
+  }
+
+  /** Ends the sessions whose keys have the prefix. */
+  async close(prefix = ''): Promise<null> {
+    const ending = [...this.#sessions].filter(([key]) => key.startsWith(prefix))
+    await Promise.all(ending.map(([, session]) => session.close()))
+    for (const [key, session] of ending) if (this.#sessions.get(key) === session) this.#sessions.delete(key)
+    return null
+  }
+
+  #session<Kind extends Session>(key: string, make: () => Kind): Kind {
+    const known = this.#sessions.get(key)
+    const session = known === undefined || known.ended.aborted ? make() : (known as Kind)
+    this.#sessions.set(key, session)
+    session.touch()
+    return session
+  }
+
+  async #look(places: readonly DataPlace[], signal: AbortSignal): Promise<readonly RootLook[]> {
+    const paths = places.filter(({ source }) => volumeAt(source) === undefined)
+    const own = paths.find(({ source }) => isWithin(this.#world.dir ?? '', source))
+    if (own !== undefined) throw new Error(`${own.source} holds the peer's own directory, and cannot be moved or replaced`)
+    const answer = paths.length === 0 ? undefined : await this.#once('look', paths, signal)
+    const looks = JSON.parse(answer?.toString() ?? '[]') as readonly RootLook[]
+    const look = async (place: DataPlace): Promise<RootLook> => {
+      const found = looks[paths.indexOf(place)]
+      return (
+        found ?? {
+          state: (await findVolume(this.#world.engine, volumeAt(place.source) ?? '')) ? 'data' : 'missing',
+          identity: '',
+        }
+      )
+    }
+    return await Promise.all(places.map(look))
+  }
+
+  async #discard({ id, places, onlyOwn }: DataCalls['discardData'][0], signal: AbortSignal): Promise<null> {
+    const { engine, host } = this.#world
+    await this.close(`${id} `)
+    if (!(await host.confirm(id, undefined, signal))) throw new Error('the deletion is no longer wanted')
+    const [user] = await containersAt(engine, places, 'any')
+    if (user !== undefined) throw new Error(`the container ${nameOf(user)} uses it`)
+    const paths = places.filter(({ source }) => volumeAt(source) === undefined)
+    if (paths.length > 0) await this.#once('clear', paths, signal)
+    for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? [])))
+      if (!onlyOwn || (await findVolume(engine, name))?.Labels?.[volumeLabel.id] === id) await removeVolume(engine, name, signal)
+    return null
+  }
+
+  async #once(type: 'look' | 'clear', places: readonly DataPlace[], signal: AbortSignal): Promise<Buffer | undefined> {
+    const session = new Session(this.#world, places, 'write', async () => undefined)
+    try {
+      let answer: Buffer | undefined
+      for await (const change of changesIn(session.run({ type }, signal))) if (change.type === 'data') answer = change.bytes
+      return answer
+    } finally {
+      await session.close()
+    }
+  }
+}

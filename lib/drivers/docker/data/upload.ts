@@ -1,0 +1,45 @@
+/** The receiving end of an import. The changes come in pieces, each in a call of its own. */
+import { PassThrough } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
+import { changesIn } from '../../../files/mirror/changes.js'
+import type { DataCalls } from '../../engine-data.js'
+import { createVolumes } from './places.js'
+import { Session, type SessionWorld } from './session.js'
+
+export class Upload extends Session {
+  readonly offer
+  readonly #input = new PassThrough()
+  readonly #bytesMax: number | undefined
+  #received: Promise<number> | undefined
+  #offset = 0
+
+  constructor(world: SessionWorld, { id, places, bytesMax }: DataCalls['offerUpload'][0]) {
+    super(world, places, 'write', () => createVolumes(world.engine, world.cluster, id, places))
+    this.#bytesMax = bytesMax
+    this.#input.on('error', () => {}) // `#received` has the error
+    this.offer = this.offered({
+      read: (_params, signal) => this.run({ type: 'list' }, signal),
+      write: async (offset, chunks) =>
+        this.#take(Number(offset), await buffer(chunks)).catch((error: unknown) => Promise.reject(this.broken(error))),
+    })
+  }
+
+  /** An empty piece ends the upload, and resolves with its size. A piece that comes twice is ignored. */
+  async #take(offset: number, data: Buffer): Promise<number | null> {
+    if (offset < this.#offset) return null
+    if (offset > this.#offset) throw new Error('the upload was interrupted; repeat the command, which goes on where it was')
+    this.#offset += data.length
+    this.#received ??= this.#receive()
+    if (data.length > 0)
+      return await Promise.race([this.#received, new Promise<null>((done) => this.#input.write(data, () => done(null)))])
+    this.#input.end()
+    return await this.#received
+  }
+
+  async #receive(): Promise<number> {
+    let sizeBytes = 0
+    for await (const change of changesIn(this.run({ type: 'receive', bytesMax: this.#bytesMax }, this.ended, this.#input)))
+      if (change.type === 'end') sizeBytes = change.totalBytes
+    return sizeBytes
+  }
+}

@@ -1,0 +1,24 @@
+/** The containers that are paused for the last pass of a copy. A probe that meets a pause says nothing about health. */
+import type { Engine } from './engine.js'
+
+/** No probe takes longer. */
+const rememberedMs = 3_600_000
+
+export class Pauses {
+  /** When each container's last pause ended. Infinity while it lasts. */
+  readonly #endedAtMs = new Map<string, number>()
+
+  async set(engine: Engine, container: string, isPaused: boolean): Promise<void> {
+    for (const id of this.#endedAtMs.keys()) if (!this.wasWithin(id, rememberedMs)) this.#endedAtMs.delete(id)
+    if (isPaused) this.#endedAtMs.set(container, Number.POSITIVE_INFINITY)
+    try {
+      await engine.call('POST', `/containers/${container}/${isPaused ? 'pause' : 'unpause'}`)
+    } finally {
+      if (!isPaused) this.#endedAtMs.set(container, performance.now())
+    }
+  }
+
+  wasWithin(container: string, ms: number): boolean {
+    return (this.#endedAtMs.get(container) ?? Number.NEGATIVE_INFINITY) >= performance.now() - ms
+  }
+}

@@ -1,0 +1,69 @@
+/** What the leader may ask of a node to move and copy the data in its engine. */
+import type { ResolvedServiceSpec } from '../model/service.js'
+
+/** A volume or a path. In a volume that holds a spare copy, `part` numbers the volumes and paths that were copied. */
+export interface DataPlace {
+  readonly source: string
+  readonly part?: number
+  /** For a volume that has to be created. */
+  readonly labels?: Readonly<Record<string, string>> | undefined
+  /** The data that is there already may be written over. */
+  readonly overwrites?: boolean | undefined
+}
+
+/** Leads to bytes on a node. Whoever has it may read them. */
+export interface DataOffer {
+  readonly node: string
+  readonly address: string
+  readonly ticket: string
+}
+
+/** What a pass demands of the containers that write the data: nothing, that none runs, or that they are paused meanwhile. */
+export type Stillness = 'running' | 'stopped' | 'paused'
+
+export interface PassReport {
+  readonly doneBytes: number
+  readonly totalBytes: number
+  /** Set once the pass is on the disk. */
+  readonly changedBytes?: number
+  /** `isFinal`: another attempt would meet the same. */
+  readonly failure?: { readonly why: string; readonly isFinal: boolean }
+}
+
+interface Work {
+  /** The id of a transfer or of a spare copy. */
+  readonly id: string
+  readonly places: readonly DataPlace[]
+}
+
+/** method → [parameters, result]. */
+export interface DataCalls {
+  /** Also sees what the peer's user cannot. An existing volume always counts as `data`. */
+  lookAtData: [Pick<Work, 'places'>, readonly { readonly state: 'missing' | 'empty' | 'data'; readonly identity: string }[]]
+  /** Gets the image of a task that is about to come. */
+  fetchImage: [{ readonly task: string; readonly spec: ResolvedServiceSpec['task'] }, null]
+  /** Lets the holder of the offer read this pass. */
+  offerPass: [Work & { readonly pass: number; readonly stillness: Stillness }, DataOffer]
+  /** Begins the pass when the earlier ones have ended, if the leader then confirms it. */
+  startPass: [Work & { readonly pass: number; readonly from: DataOffer; readonly bytesMax?: number | undefined }, null]
+  /** Waits up to a second for the end of the pass. */
+  readPass: [{ readonly id: string; readonly pass: number }, PassReport]
+  /** Reading the offer gives the inventory, and writing it takes the changes. */
+  offerUpload: [Work & { readonly bytesMax?: number | undefined }, DataOffer]
+  /** Ends the passes and offers of this id. */
+  endData: [{ readonly id: string }, null]
+  /** Deletes a spare copy, if the leader confirms it. With `onlyOwn`, a volume must have been created under this id. */
+  discardData: [Work & { readonly onlyOwn: boolean }, null]
+}
+
+/** What a node that copies data needs from its peer. */
+export interface DataHost {
+  offer(served: {
+    read(params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
+    write(params: unknown, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<unknown>
+  }): DataOffer & Disposable
+  read(offer: DataOffer, params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
+  write(offer: DataOffer, params: unknown, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<unknown>
+  /** Asks whether this pass, or without one the deletion, is still wanted. An order may come from a deposed leader. */
+  confirm(id: string, pass: number | undefined, signal: AbortSignal): Promise<boolean>
+}

@@ -1,0 +1,129 @@
+/** Carries out one piece of a transfer's work, as `orchestrator/volumes/work` names it. */
+import { randomUUID } from 'node:crypto'
+import type { Clock } from '../../base/clock.js'
+import type { AskTask } from '../../contract/peers/task-access.js'
+import { taskId } from '../../model/task.js'
+import type { Transfer } from '../../model/transfer.js'
+import { dataWords, isPath, unseenMark } from '../../model/volume.js'
+import { backupDefaults } from '../../model/volume-backup.js'
+import { followersOf } from '../../orchestrator/volumes/targets.js'
+import type { Op } from '../../store/command.js'
+import { copiesDisplacedBy } from '../../store/nouns/transfer/queries.js'
+import type { Store } from '../../store/store.js'
+import type { Engines } from '../engines/engines.js'
+import { faultOfData } from './begin.js'
+import { bytesLeftIn, receivedPlacesOf, sentPlacesOf } from './places.js'
+import { mayBeSame } from './verdict.js'
+
+export interface PassWorld {
+  readonly store: Store
+  readonly clock: Clock
+  readonly engines: Engines
+  readonly askTask?: AskTask | undefined
+}
+
+/** An error that another attempt would meet again. */
+export class Hopeless extends Error {}
+
+export const askWithinMs = 10_000
+const fetchWithinMs = 3_600_000
+
+export async function submitAll({ store }: PassWorld, ops: readonly Op[], signal: AbortSignal): Promise<void> {
+  await store.submit(ops, { by: 'leader', signal })
+}
+
+/** Runs a copy's `before`, or lets the target fetch the images while the tasks still run. */
+export async function prepare(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<void> {
+  const { id, kind, names, to } = transfer
+  const view = world.store.view()
+  if (kind === 'copy') await runBefore(world, transfer, signal)
+  const slots = kind === 'move' ? followersOf(view, names) : []
+  for (const slot of new Map(slots.map((each) => [each.service, each])).values()) {
+    const spec = view.spec(slot.service, slot.specVersion)?.task
+    if (spec?.image === undefined) continue
+    await world.engines.ask(to.node, 'fetchImage', { task: taskId({ ...slot, generation: 0 }), spec }, fetchWithinMs, signal)
+  }
+  await submitAll(world, [{ op: 'transfer.step', id, from: 'preparing', to: 'copying' }], signal)
+}
+
+async function runBefore(
+  { store, engines, askTask }: PassWorld,
+  { task = '', from }: Transfer,
+  signal: AbortSignal,
+): Promise<void> {
+  const { before: command, timeoutMs = backupDefaults.timeoutMs } =
+    store.view().service(task.split('.')[0] ?? '')?.spec.backup ?? {}
+  if (command === undefined || askTask === undefined) return
+  let [code, last] = [-1, '']
+  await engines.within(timeoutMs, async (overdue) => {
+    const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
+    try {
+      for await (const answer of askTask(from.node, task, request, AbortSignal.any([signal, overdue]))) {
+        if (answer.type === 'exit') code = answer.code
+        if (answer.type === 'output' && answer.stream === 'stderr') last = Buffer.from(answer.data).toString().trim().slice(-150)
+      }
+    } catch (error) {
+      if (!overdue.aborted) throw error
+    }
+    if (overdue.aborted) throw new Hopeless(`backup.before did not end within ${timeoutMs / 1000} s`)
+  })
+  if (code !== 0) throw new Hopeless(`backup.before exited with code ${code}${last && `: ${last}`}`)
+}
+
+/** Resolves with the bytes that had changed. `transfer.pass` is the number that this leader has taken. */
+export async function runPass(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<number> {
+  const { store, engines } = world
+  const { id, kind, names, parts, from, to, pass, phase, namespace } = transfer
+  if (kind === 'return' || parts.length === 0) return 0
+  const fault = kind === 'restore' ? undefined : await faultOfData(world, names, from.node, false)
+  if (fault !== undefined) throw new Hopeless(fault)
+  const stillness = phase !== 'syncing' || kind === 'restore' ? 'running' : kind === 'copy' ? 'paused' : 'stopped'
+  const offer = await engines.ask(
+    from.node,
+    'offerPass',
+    { id, pass, places: sentPlacesOf(transfer), stillness },
+    askWithinMs,
+    signal,
+  )
+  if (offer.node !== from.node) throw new Hopeless(`${from.nodeName} offers another node's data`)
+  const bytesMax = kind === 'copy' ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
+  await engines.ask(
+    to.node,
+    'startPass',
+    { id, pass, places: receivedPlacesOf(transfer), from: offer, bytesMax },
+    askWithinMs,
+    signal,
+  )
+  for (;;) {
+    const { doneBytes, totalBytes, changedBytes, failure } = await engines.ask(
+      to.node,
+      'readPass',
+      { id, pass },
+      askWithinMs,
+      signal,
+    )
+    if (failure !== undefined) throw new (failure.isFinal ? Hopeless : Error)(failure.why)
+    const now = store.view().transfer(id)
+    if (totalBytes > 0 && (now?.copiedBytes !== doneBytes || now.totalBytes !== totalBytes))
+      await submitAll(world, [{ op: 'transfer.report', id, pass, copiedBytes: doneBytes, totalBytes, reason: '' }], signal)
+    if (changedBytes !== undefined) return changedBytes
+  }
+}
+
+/** Writes the entry that switches the bindings, with what identifies the data on the target. */
+export async function finish(
+  world: PassWorld,
+  { id, kind, parts, to, pass, spare = '' }: Transfer,
+  signal: AbortSignal,
+): Promise<void> {
+  const sources = kind === 'copy' ? [] : parts.map(({ source }) => source)
+  const findings = sources.length === 0 ? [] : await world.engines.ask(to.node, 'inspectData', { sources }, askWithinMs, signal)
+  const expected = kind === 'return' ? world.store.view().spare(spare)?.marks : undefined
+  const marks = sources.map((source, index) => {
+    const { state, mark = '' } = findings[index] ?? {}
+    if (state === 'unknown' && isPath(source)) return [source, unseenMark] as const
+    if (state === 'present' && mayBeSame(expected?.[source], mark)) return [source, mark] as const
+    throw new Hopeless(`the ${dataWords(isPath(source) ? `${source}@` : source)} on ${to.nodeName} is gone, or was replaced`)
+  })
+  await submitAll(world, [{ op: 'transfer.finish', id, pass, marks: Object.fromEntries(marks) }], signal)
+}

@@ -1,0 +1,92 @@
+/** Decides which nodes can take data, and the tasks that follow it. Pure. */
+import { meetsConstraints } from '../../model/constraints.js'
+import { driverObstacle, engineDriverOf } from '../../model/driver-status.js'
+import { softwareOf } from '../../model/level.js'
+import type { Node } from '../../model/node.js'
+import { addResources, fits, noResources } from '../../model/resources.js'
+import type { Task } from '../../model/task.js'
+import { marksLevel } from '../../model/volume.js'
+import { hasRoomInPlaceOf } from '../../scheduler/index.js'
+import { slotsWithData, tasksWithData, transferHolding, usesData } from '../../store/nouns/transfer/queries.js'
+import type { SlotRef } from '../../store/nouns/volume/queries.js'
+import type { View } from '../../store/view.js'
+import { isMeantToRun, isServing } from '../task-facts.js'
+
+/** The slots that will run with the data. A job without a schedule runs only once. */
+export function followersOf(view: View, names: readonly string[]): readonly SlotRef[] {
+  return slotsWithData(view).filter((slot) => {
+    const mode = view.spec(slot.service, slot.specVersion)?.mode
+    const isCurrent = view.service(slot.service)?.specVersion === slot.specVersion
+    return isCurrent && (mode?.job === undefined || mode.schedule !== undefined) && usesData(view, slot, names)
+  })
+}
+
+/** Why the node cannot send or receive data now. */
+export function absenceOf(node: Node): string | undefined {
+  if (node.state !== 'ready') return `${node.name} is ${node.state}`
+  if (engineDriverOf(node) === undefined) return `${node.name} has no container engine`
+  return (softwareOf(node)?.level ?? 1) < marksLevel ? `${node.name} runs a release that cannot copy data; upgrade it` : undefined
+}
+
+/** Why the tasks with this data could not run on the node. Its state does not count. */
+export function unsuitabilityOf(view: View, names: readonly string[], node: Node): string | undefined {
+  if (node.availability !== 'active') return `${node.name} is set to ${node.availability}; activate it`
+  const ready: Node = { ...node, state: 'ready' }
+  const there = tasksWithData(view, names).filter((task) => task.node === node.id)
+  let need = noResources
+  for (const slot of followersOf(view, names)) {
+    const [service, spec] = [view.service(slot.service), view.spec(slot.service, slot.specVersion)]
+    if (service === undefined || spec === undefined) continue
+    const unmet = spec.placement.constraints.find((each) => !meetsConstraints(node, [each]))
+    if (unmet !== undefined) return `${node.name} does not meet the constraint ${unmet} of ${spec.name}; change it first`
+    if (spec.task.localImage?.ids[node.name] === '')
+      return `${node.name} lacks the image ${spec.task.image} of ${spec.name}; push it, and deploy again`
+    if (there.length > 0 || node.state !== 'ready') continue
+    const obstacle = driverObstacle(ready, spec.task)
+    if (obstacle !== undefined) return `${spec.name} cannot run on ${node.name}: ${obstacle}`
+    const ended = { ...slot, node: node.id, observed: 'shutdown' } as Task
+    if (!hasRoomInPlaceOf(view, service, spec, ended, () => true))
+      return `${node.name} has no room for ${spec.name}, or lacks its driver`
+    need = addResources(need, spec.task.reserve)
+  }
+  for (const { service, specVersion, holding } of need === noResources ? [] : view.sharesOfNode(node.id)) {
+    const { cpuNanos, memoryBytes } = view.spec(service, specVersion)?.task.reserve ?? noResources
+    need = addResources(need, { cpuNanos: cpuNanos * holding, memoryBytes: memoryBytes * holding })
+  }
+  return fits(need, node.description?.resources ?? noResources)
+    ? undefined
+    : `${node.name} has no room for all the tasks with this data`
+}
+
+/** Names a service whose budget does not let its tasks with this data stop. */
+export function budgetObstacleOf(view: View, names: readonly string[]): string | undefined {
+  const stopping = tasksWithData(view, names).filter(isServing)
+  for (const id of new Set(stopping.map(({ service }) => service))) {
+    const { name, availability } = view.service(id)?.spec ?? {}
+    if (availability === undefined) continue
+    const stays = (task: Task): boolean =>
+      isServing(task) && !stopping.includes(task) && view.node(task.node ?? '')?.state !== 'down'
+    const left = [...view.tasksOfService(id)].filter((task) => stays(task) && transferHolding(view, task) === undefined).length
+    if (left < availability.minRunning)
+      return `${name} has availability.minRunning ${availability.minRunning}, but only ${left} would keep running`
+  }
+  return undefined
+}
+
+/** The nodes that could take the data, those with the fewest tasks first. */
+export function targetsFor(view: View, names: readonly string[], besides: string | undefined): readonly Node[] {
+  const load = ({ id }: Node): number => [...view.tasksOfNode(id)].filter(isMeantToRun).length
+  const able = [...view.nodes()].filter((node) => node.id !== besides && absenceOf(node) === undefined)
+  const loads = new Map(able.map((node) => [node, load(node)]))
+  return able
+    .filter((node) => unsuitabilityOf(view, names, node) === undefined)
+    .sort((a, b) => (loads.get(a) ?? 0) - (loads.get(b) ?? 0))
+}
+
+/** The slots that a move is about to bring to the node, which fetches their images first. */
+export function slotsComingTo(view: View, node: string): readonly SlotRef[] {
+  const moves = [...view.transfers()].filter(
+    ({ kind, phase, to }) => kind === 'move' && phase === 'preparing' && to.node === node,
+  )
+  return moves.flatMap(({ names }) => followersOf(view, names))
+}

@@ -1,0 +1,55 @@
+/** Decides whether the tasks have proved healthy with data that has come to their node. Pure. */
+import { isFailing } from '../../model/health.js'
+import { endedWithNode, isTerminal, type Task } from '../../model/task.js'
+import { tasksWithData, usesData } from '../../store/nouns/transfer/queries.js'
+import { homeOf } from '../../store/nouns/volume/queries.js'
+import type { View } from '../../store/view.js'
+import { policyOf } from '../rollout/policy.js'
+import { endedByItself, isMeantToRun, isServing } from '../task-facts.js'
+import { followersOf } from './targets.js'
+
+export type Trial =
+  /** `idle`: no task is meant to run with the data. */
+  | { readonly state: 'healthy' | 'idle' }
+  | { readonly state: 'open'; readonly why: string; readonly failed?: Task; readonly wakeAtMs?: number }
+
+/** @param sinceMs When the data came. */
+export function trialOf(view: View, names: readonly string[], sinceMs: number, nowMs: number): Trial {
+  const ran = tasksWithData(view, names).filter(({ observedAtMs }) => observedAtMs >= sinceMs)
+  const wanted = followersOf(view, names).flatMap(({ service, slot }) => {
+    const tasks = [...view.tasksOfSlot(service, slot)].filter((task) => task.desired !== 'remove' && usesData(view, task, names))
+    const last = tasks.findLast(isServing) ?? tasks.at(-1)
+    return last === undefined || isJobTask(view, last) || (last.observed === 'complete' && isMeantToRun(last)) ? [] : [last]
+  })
+  if (wanted.length === 0) return { state: ran.some(({ observed }) => observed === 'complete') ? 'healthy' : 'idle' }
+  const home = homeOf(view, names[0] ?? '')
+  const node = view.node(home?.node ?? '')
+  if (node?.state !== 'ready') return { state: 'open', why: `waits: ${home?.nodeName} is ${node?.state ?? 'gone'}` }
+  const unwell = wanted.find((task) => !isServing(task) || isFailing(task) || !ran.includes(task))
+  if (unwell === undefined) {
+    const wakeAtMs = Math.max(...wanted.map((task) => task.observedAtMs + watchMs(view, task)))
+    return wakeAtMs <= nowMs ? { state: 'healthy' } : { state: 'open', why: '', wakeAtMs }
+  }
+  const isFault = (task: Task): boolean => endedByItself(task) && task.observed !== 'complete' && !endedWithNode(task)
+  const failed = ran.findLast((task) => task.service === unwell.service && task.slot === unwell.slot && isFault(task))
+  if (failed !== undefined)
+    return { state: 'open', why: `${nameOfTask(view, failed)} failed on ${node.name}: ${failed.message}`, failed }
+  const state = isTerminal(unwell.observed) ? 'about to start' : unwell.observed
+  return { state: 'open', why: `${nameOfTask(view, unwell)} is ${state}` }
+}
+
+/** A task with a health check is `running` only once it has passed. Any other task has to last as long as in a rollout. */
+function watchMs(view: View, { service: id, specVersion }: Task): number {
+  const [service, spec] = [view.service(id), view.spec(id, specVersion)]
+  if (service === undefined || spec === undefined) return 0
+  const { command, http, tcp } = spec.task.health ?? {}
+  return (command ?? http ?? tcp) === undefined ? policyOf(service, spec).monitorMs : 0
+}
+
+export function isJobTask(view: View, { service, specVersion }: Task): boolean {
+  return view.spec(service, specVersion)?.mode.job !== undefined
+}
+
+export function nameOfTask(view: View, { service, specVersion, slot }: Task): string {
+  return `${view.spec(service, specVersion)?.name}.${slot}`
+}
