@@ -33,6 +33,10 @@ export type Change =
   | { readonly kind: 'scale'; readonly replicas: number }
   /** The host is activated again `seconds` after the drain has ended. */
   | { readonly kind: 'drain'; readonly host: Target; readonly seconds: number }
+  /** The data goes to the next host. */
+  | { readonly kind: 'move'; readonly service: 'db' | 'cache' }
+  /** The database is copied under load, and that copy is restored over it. */
+  | { readonly kind: 'restore-copy' }
   | { readonly kind: 'run-job' }
   /** A team gets a namespace beside the shop, deploys with an access key, and leaves. */
   | { readonly kind: 'tenant' }
@@ -81,6 +85,8 @@ const changeWords = {
   pause: { seconds },
   scale: { replicas: count },
   drain: { host: targets, seconds },
+  move: { service: ['db', 'cache'] },
+  'restore-copy': {},
   'run-job': {},
   tenant: {},
   backup: {},

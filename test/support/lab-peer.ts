@@ -8,6 +8,7 @@ export const cliFile = fileURLToPath(new URL('../../npm/cli.js', import.meta.url
 
 export interface LabPeer {
   readonly id: string
+  readonly pid: number
   /** Only a manager has join strings. */
   readonly invite?: { readonly manager: string; readonly worker: string }
   /** Resolves with the exit code. */
@@ -28,6 +29,7 @@ export async function upInLab(engine: TestEngine, name: string, flags: readonly 
   if (!String(line).includes('"ready"')) throw new Error(`${name} did not start: ${line} ${errors.join('')}`)
   return {
     ...(JSON.parse(line) as LabPeer),
+    pid: child.pid as number,
     async end(signal) {
       child.kill(signal)
       return (await exited)[0]

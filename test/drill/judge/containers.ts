@@ -6,12 +6,12 @@ export interface Placed extends Container {
   readonly host: Host
 }
 
-/** Engines that do not answer are left out, and so are the probes of `skein doctor`. */
+/** Engines that do not answer are left out, and so are the containers that skein runs for itself. */
 export async function runningOn(hosts: readonly Host[]): Promise<readonly Placed[]> {
   const lists = await Promise.all(
     hosts.map(async (host) => ((await host.engine.containers()) ?? []).map((container) => ({ ...container, host }))),
   )
-  return lists.flat().filter(({ isRunning, service }) => isRunning && service !== 'skein-host-check')
+  return lists.flat().filter(({ isRunning, service }) => isRunning && service !== 'skein-host-check' && service !== 'skein-mover')
 }
 
 export function exec({ host, id }: Placed, ...command: readonly string[]): Promise<string | undefined> {

@@ -9,6 +9,8 @@ export class DataJudge {
   readonly ledgers = { order: new Ledger(), cart: new Ledger() }
   /** Where the database and the cache last ran. */
   readonly homes: Homes = {}
+  /** Where the operator has asked the data to go. It may arrive there once. */
+  readonly targets: Homes = {}
   readonly #hosts: readonly Host[]
   /** What `initdb` drew for the database. Undefined while the operator has asked for an empty one. */
   #identity: string | undefined
@@ -33,7 +35,7 @@ export class DataJudge {
       const [writer] = writers
       if (writer === undefined) continue
       const home = this.ledgers[errand].isLost ? undefined : this.homes[errand]
-      if (home !== undefined && home !== writer.host.name)
+      if (home !== undefined && home !== writer.host.name && this.targets[errand] !== writer.host.name)
         throw new BrokenPromise('data', `${nameOf(writer)} runs without its data, which is on ${home}`)
       this.homes[errand] = writer.host.name
     }

@@ -18,7 +18,7 @@ export interface Failure {
 
 export interface Disturbance {
   /** `host` also stands for the loss of a host's engine, cable or disk space. `cluster` is a restore. */
-  readonly kind: 'peer' | 'database' | 'host' | 'drain' | 'registry' | 'cluster'
+  readonly kind: 'peer' | 'database' | 'cache' | 'host' | 'drain' | 'registry' | 'cluster'
   readonly host?: HostName
   readonly startMs: number
   /** Infinity until it is repaired. */
@@ -42,7 +42,7 @@ export function deadlineOf(failure: Failure, disturbances: readonly Disturbance[
   const lastRepairMs = begun.length > 1 ? Math.max(...begun.map(({ repairedMs }) => repairedMs)) : -Infinity
   return Math.max(
     ...excusing.map((each) => {
-      const gapMs = each.kind === 'peer' || each.kind === 'database' ? restartGapMs : lossGapMs
+      const gapMs = ['peer', 'database', 'cache'].includes(each.kind) ? restartGapMs : lossGapMs
       return Math.max(countsFrom(each, failure, homes), lastRepairMs) + gapMs
     }),
   )
@@ -50,11 +50,12 @@ export function deadlineOf(failure: Failure, disturbances: readonly Disturbance[
 
 function mayCause({ kind, host }: Disturbance, { errand }: Failure, homes: Homes): boolean {
   if (kind === 'drain') return homes[errand] === host
+  if (kind === 'cache') return errand === 'cart'
   return kind === 'database' ? errand === 'order' : kind !== 'registry'
 }
 
 function countsFrom({ kind, host, startMs, repairedMs }: Disturbance, failure: Failure, homes: Homes): number {
-  if (kind === 'peer' || kind === 'database') return Math.min(Math.max(startMs, failure.gapStartMs), repairedMs)
+  if (kind === 'peer' || kind === 'database' || kind === 'cache') return Math.min(Math.max(startMs, failure.gapStartMs), repairedMs)
   const isNeeded = kind === 'cluster' || host === failure.door || host === homes[failure.errand]
   return isNeeded ? repairedMs : startMs
 }

@@ -8,6 +8,7 @@ import type { Host } from '../site/host.js'
 import type { Change, Target } from '../steps.js'
 import { BrokenPromise } from '../story.js'
 import { saveCluster, saveDatabase } from './backups.js'
+import { moveData, restoreCopy } from './moves.js'
 import type { Operator } from './operator.js'
 import type { Shop } from './shop.js'
 import { hostTenant } from './tenant.js'
@@ -55,6 +56,10 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
     }
     case 'drain':
       return drain(operator, scene.hostOf(change.host), change.seconds, scene)
+    case 'move':
+      return void expectSuccess(await moveData(operator, change.service), scene)
+    case 'restore-copy':
+      return void expectSuccess(await restoreCopy(operator), scene)
     case 'run-job':
       return runJob(operator, scene)
     case 'tenant':

@@ -40,6 +40,9 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await rollBackStack(operator, edited('app', { label: `note${serial}` }), serial)
     case 'drain':
       return await world.judge.service.outage(() => drain(operator, action))
+    case 'move':
+    case 'restore-copy':
+      throw new Error(`${action.kind} needs real engines; test/orchestrator/volumes simulates moves`)
     case 'run-job':
       return await runJob(operator)
     case 'tenant':

@@ -1,0 +1,111 @@
+import { execFileSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import t from 'tap'
+import { seededRandom } from '../../lib/base/random.js'
+import { type Change, changesIn, framesOf, mirrorBlockBytes, Refusal } from '../../lib/files/mirror/changes.js'
+import { Picture } from '../../lib/files/mirror/picture.js'
+import { Receiver } from '../../lib/files/mirror/receiver.js'
+import { send } from '../../lib/files/mirror/send.js'
+import { walk } from '../../lib/files/mirror/walk.js'
+import { tarOf } from '../../lib/files/mirror-to-tar.js'
+import { archiveEnd, headerOf, type TarEntry } from '../../lib/files/tar.js'
+import { changesOfTar } from '../../lib/files/tar-to-mirror.js'
+
+const stateOf = (root: string) =>
+  Array.from(walk([root]), ({ entry }) => ({
+    ...entry,
+    isSparse: false,
+    content: entry.type === 'file' ? fs.readFileSync(root + entry.path.slice(1), 'latin1') : '',
+  }))
+
+/** Resolves with the bytes that had changed. */
+async function pass(receiver: Receiver, changes: Iterable<Change> | AsyncIterable<Change>): Promise<number> {
+  let changedBytes = -1
+  for await (const change of receiver.receive(changesIn(framesOf(changes)))) if (change.type === 'end') changedBytes = change.changedBytes
+  return changedBytes
+}
+
+async function archiveOf(root: string): Promise<Buffer> {
+  const pieces: Buffer[] = []
+  for await (const change of tarOf(send([root], new Picture(), { withExtents: true }), new Uint8Array()))
+    if (change.type === 'data') pieces.push(change.bytes)
+  return Buffer.concat(pieces)
+}
+
+const imported = (root: string, archive: Buffer, allowsOutsideLinks = true) =>
+  pass(new Receiver([root]), changesOfTar([archive], new Picture(), { allowsOutsideLinks }))
+
+t.test('after any edits, a pass makes the trees equal, and so does an archive', async (t) => {
+  for (let seed = 1; seed <= 8; seed++) {
+    const [random, dir] = [seededRandom(seed), t.testdir({ from: {} })]
+    const below = (limit: number): number => Math.floor(random() * limit)
+    const path = (): string => `${dir}/from/${['a', 'b', 'c', 'a/a', 'a/b', 'b/a'][below(6)]}`
+    const edits = [
+      () => fs.writeFileSync(path(), Buffer.alloc(below(300_000), below(3))),
+      () => fs.truncateSync(path(), below(500_000)),
+      () => fs.appendFileSync(path(), 'more'),
+      () => fs.mkdirSync(path()),
+      () => fs.rmSync(path(), { recursive: true }),
+      () => fs.renameSync(path(), path()),
+      () => fs.linkSync(path(), path()),
+      () => fs.symlinkSync('none/such', path()),
+    ]
+    let [receiver, picture] = [new Receiver([`${dir}/to`]), new Picture()]
+    for (let round = 0; round < 4; round++) {
+      for (let count = 0; count < 15; count++) await Promise.resolve().then(edits[below(edits.length)]).catch(() => undefined) // many edits do not fit
+      if (round === 2) {
+        receiver = new Receiver([`${dir}/to`])
+        picture = await Picture.of(receiver.inventory())
+      }
+      await pass(receiver, send([`${dir}/from`], picture))
+      t.strictSame(stateOf(`${dir}/to`), stateOf(`${dir}/from`), `seed ${seed}`)
+    }
+    await imported(`${dir}/again`, await archiveOf(`${dir}/from`))
+    t.strictSame(stateOf(`${dir}/again`), stateOf(`${dir}/from`))
+  }
+})
+
+t.test('a change of the same size and time is found, and only its block is sent', async (t) => {
+  const dir = t.testdir({ from: {} })
+  const [receiver, picture, content] = [new Receiver([`${dir}/to`]), new Picture(), Buffer.alloc(1_000_000, 1)]
+  for (const expected of [content.length, mirrorBlockBytes]) {
+    fs.writeFileSync(`${dir}/from/f`, content.fill(expected % 251, 5, 6))
+    fs.utimesSync(`${dir}/from/f`, 1_000, 1_000)
+    t.equal(await pass(receiver, send([`${dir}/from`], picture)), expected)
+  }
+  t.ok(fs.readFileSync(`${dir}/to/f`).equals(content))
+})
+
+t.test("tar's sparse files keep their holes", async (t) => {
+  const dir = t.testdir({ from: {} })
+  const fd = fs.openSync(`${dir}/from/f`, 'w')
+  for (let at = 1; at < 9; at++) fs.writeSync(fd, 'data', at * 1_000_000)
+  fs.closeSync(fd)
+  for (const format of ['gnu', 'pax']) {
+    await imported(`${dir}/${format}`, execFileSync('tar', ['-cSf', '-', `--format=${format}`, '-C', `${dir}/from`, '.'], { maxBuffer: 2e7 }))
+    t.ok(fs.readFileSync(`${dir}/${format}/f`).equals(fs.readFileSync(`${dir}/from/f`)))
+    t.ok(fs.statSync(`${dir}/${format}/f`).blocks <= fs.statSync(`${dir}/from/f`).blocks)
+  }
+})
+
+t.test('what leads outside its directory is refused by name', async (t) => {
+  const dir = t.testdir({ secret: 'kept' })
+  const item = (path: string, type: TarEntry['type'], link = '') => headerOf({ path, type, link, mode: 0o755, sizeBytes: 0, modifiedMs: 0, uid: process.getuid?.() ?? 0 })
+  const cases = [
+    [[item('../secret', 'file')], /"\.\.\/secret" leads outside/],
+    [[item(`${dir}/secret`, 'file')], /leads outside/],
+    [[item('l', 'link', '..'), item('l/secret', 'file')], /lies behind the link "\.\/l"/],
+    [[item('h', 'hard-link', '../secret')], /leads outside/],
+    [[item('a', 'link', '.'), item('b', 'link', 'a/..')], /the link "\.\/b" leads outside/],
+  ] as const
+  for (const [items, why] of cases) {
+    const changes = changesOfTar([...items, archiveEnd], new Picture(), { allowsOutsideLinks: false })
+    await t.rejects(Picture.of(changes), why)
+  }
+  fs.mkdirSync(`${dir}/to`)
+  fs.symlinkSync('..', `${dir}/to/l`)
+  const [{ entry } = t.bailout('no entry') as never] = walk([`${dir}/secret`])
+  for (const path of ['0/l/secret', '0/../secret', '0/l\u012fsecret', '1/secret'])
+    await t.rejects(pass(new Receiver([`${dir}/to`]), [{ type: 'entry', entry: { ...entry, path } }]), Refusal)
+  t.equal(fs.readFileSync(`${dir}/secret`, 'utf8'), 'kept')
+})
