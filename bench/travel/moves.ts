@@ -27,9 +27,24 @@ export async function moveRows(lab: Lab, megabytes: number, runs: number): Promi
     peers.map(({ pid }) => Number(/\d+/.exec(execFileSync('grep', [field, `/proc/${pid}/status`], { encoding: 'utf8' }))) / 1024)
 
   mkdirSync('/run/sshd', { recursive: true })
-  sh(`ssh-keygen -qt ed25519 -N '' -f key; mkdir files; for n in 1 2 3 4 5 6 7 8; do head -c ${megabytes * 125_000} /dev/urandom > files/$n; done`)
-  const settings = [`ListenAddress=${b.machine.address}`, `AuthorizedKeysFile=${dir}/key.pub`, 'StrictModes=no', 'PidFile=none', 'UsePAM=yes']
-  const sshd = b.machine.spawn('/usr/sbin/sshd', ['-D', '-f', '/dev/null', '-h', `${dir}/key`, ...settings.map((each) => `-o${each}`)])
+  sh(
+    `ssh-keygen -qt ed25519 -N '' -f key; mkdir files; for n in 1 2 3 4 5 6 7 8; do head -c ${megabytes * 125_000} /dev/urandom > files/$n; done`,
+  )
+  const settings = [
+    `ListenAddress=${b.machine.address}`,
+    `AuthorizedKeysFile=${dir}/key.pub`,
+    'StrictModes=no',
+    'PidFile=none',
+    'UsePAM=yes',
+  ]
+  const sshd = b.machine.spawn('/usr/sbin/sshd', [
+    '-D',
+    '-f',
+    '/dev/null',
+    '-h',
+    `${dir}/key`,
+    ...settings.map((each) => `-o${each}`),
+  ])
   try {
     await cluster.volumes.import('files', spawn('tar', ['-c', '-C', `${dir}/files`, '.']).stdout, { to: 'a' })
     const [before, { term }] = [residentMb('VmRSS'), await cluster.clusterStatus()]
@@ -67,7 +82,8 @@ export async function moveRows(lab: Lab, megabytes: number, runs: number): Promi
     await cluster.services.create({ name: 'db', task }, { wait: true })
     const pgbench = [`${bin}/pgbench`, '-h', '/tmp', 'postgres']
     // A unit of scale takes 15 MB, and its log as much again.
-    if ((await cluster.tasks.exec('db', [...pgbench, '-iq', '-s', String(Math.ceil(megabytes / 30))])) !== 0) throw new Error('pgbench failed')
+    if ((await cluster.tasks.exec('db', [...pgbench, '-iq', '-s', String(Math.ceil(megabytes / 30))])) !== 0)
+      throw new Error('pgbench failed')
     const load = cluster.tasks.exec('db', [...pgbench, '-T', '600', '-R', '200']).catch(() => undefined)
     const moved = cluster.volumes.move('db', 'b', { wait: true })
     await load

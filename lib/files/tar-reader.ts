@@ -3,13 +3,16 @@ import { SkeinError } from '../base/errors.js'
 import { blockBytes, type TarEntry, typeFlags } from './tar.js'
 
 export interface ReadEntry extends Required<Omit<TarEntry, 'type' | 'more'>> {
-  /** `other` is a device, a sparse file or an unknown type. */
-  readonly type: TarEntry['type'] | 'other'
+  /** `other` is a device, a pipe, a sparse file or an unknown type. */
+  readonly type: PlainType | 'other'
+  readonly isPipe?: boolean
   /** Of a sparse file in GNU's old format or its format 1.0. `content` and `sizeBytes` are those of the extents alone. */
   readonly sparse?: Sparse
   /** Valid until the next entry is asked for. What is not read is skipped. */
   readonly content: AsyncIterable<Buffer>
 }
+
+type PlainType = Exclude<TarEntry['type'], 'pipe'>
 
 interface Sparse {
   readonly sizeBytes: number
@@ -20,9 +23,9 @@ interface Sparse {
 const extentsMax = 1_000_000
 /** Paths have at most 4 KiB, and extended attributes 64 KiB. */
 const extensionBytesMax = 128 * 1024
-const types = new Map<string, TarEntry['type']>([
+const types = new Map<string, PlainType>([
   ['\0', 'file'],
-  ...Object.entries(typeFlags).map(([type, flag]) => [flag, type as TarEntry['type']] as const),
+  ...(['file', 'hard-link', 'link', 'directory'] as const).map((type) => [typeFlags[type], type] as const),
 ])
 
 /**
@@ -71,6 +74,7 @@ function entryOf(block: Buffer, flag: string, extended: ReadonlyMap<string, stri
   return {
     path: path.endsWith('/') ? path.slice(0, -1) : path,
     type: (!sparseKeys.some((key) => extended.has(key)) && types.get(flag)) || 'other',
+    ...(flag === typeFlags.pipe && { isPipe: true }),
     link: extended.get('linkpath') ?? text(157, 100),
     mode: number('mode', 100, 8) & 0o7777,
     uid: number('uid', 108, 8),

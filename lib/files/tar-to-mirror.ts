@@ -49,9 +49,9 @@ export async function* changesOfTar(
   yield* picture.end(totalBytes)
 }
 
-function entryOf({ path, type, link, mode, uid, gid, modifiedMs, sizeBytes, sparse }: ReadEntry): Entry {
+function entryOf({ path, type, link, mode, uid, gid, modifiedMs, sizeBytes, sparse, isPipe }: ReadEntry): Entry {
   const inside = insidePath(path)
-  const own = sparse === undefined ? type : 'file'
+  const own = isPipe ? 'pipe' : sparse === undefined ? type : 'file'
   if (own === 'other') throw new Refusal(`${shownPath(inside)} is a device or of an unknown type; leave it out of the archive`)
   return {
     path: inside,

@@ -55,7 +55,8 @@ function mayCause({ kind, host }: Disturbance, { errand }: Failure, homes: Homes
 }
 
 function countsFrom({ kind, host, startMs, repairedMs }: Disturbance, failure: Failure, homes: Homes): number {
-  if (kind === 'peer' || kind === 'database' || kind === 'cache') return Math.min(Math.max(startMs, failure.gapStartMs), repairedMs)
+  if (kind === 'peer' || kind === 'database' || kind === 'cache')
+    return Math.min(Math.max(startMs, failure.gapStartMs), repairedMs)
   const isNeeded = kind === 'cluster' || host === failure.door || host === homes[failure.errand]
   return isNeeded ? repairedMs : startMs
 }

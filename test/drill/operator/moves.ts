@@ -16,7 +16,8 @@ export async function moveData(operator: Operator, service: 'db' | 'cache'): Pro
   const repaired = judge.disturb(service === 'db' ? 'database' : 'cache')
   const output = await operator.skein(['volume', 'move', name, '--to', to])
   repaired()
-  if (output.code === 0) await operator.waitUntil(`${service} runs on ${to}`, () => (homes[errand] === to ? undefined : 'it does not'))
+  if (output.code === 0)
+    await operator.waitUntil(`${service} runs on ${to}`, () => (homes[errand] === to ? undefined : 'it does not'))
   return output
 }
 

@@ -61,7 +61,10 @@ function play(seed: number): readonly string[] {
       if (now?.pass !== pass || !isActive(now)) return
       const isCut = !isUp(from.node) || !isUp(to.node) || random() < 0.1
       for (const { source } of parts) disks.set(`${to.node} ${source}`, isCut ? -1 : (disks.get(`${from.node} ${source}`) ?? -1))
-      const done: Op = kind === 'last-pass' ? { op: 'transfer.finish', id, pass, marks: {} } : { op: 'transfer.report', id, pass, isCaughtUp: true }
+      const done: Op =
+        kind === 'last-pass'
+          ? { op: 'transfer.finish', id, pass, marks: {} }
+          : { op: 'transfer.report', id, pass, isCaughtUp: true }
       if (isCut) attempt(...opsAfterSetback(now, { why: 'cut', isFinal: false, errorsInARow: 1 }))
       else
         late.push(() => {
@@ -94,7 +97,8 @@ function play(seed: number): readonly string[] {
     const kept = [...tables.spares()].filter(({ kind, isDropped }) => kind === 'source' && !isDropped)
     attempt(...runPlanner(planTransfers, tables, cluster.nowMs).ops)
     for (const { id, sources } of kept)
-      if (tables.spare(id)?.isDropped) assert(!sources.every((source) => unproven.has(source)), 'the source went before a task ran')
+      if (tables.spare(id)?.isDropped)
+        assert(!sources.every((source) => unproven.has(source)), 'the source went before a task ran')
   }
   const progress = [
     plan,
@@ -112,7 +116,18 @@ function play(seed: number): readonly string[] {
     () => cluster.nodeState(pick(nodes), 'down'),
     () => nodes.map((node) => cluster.nodeState(node, 'ready')),
     () => attempt({ op: 'node.update', id: pick(nodes), availability: pick(['drain', 'active', 'active'] as const) }),
-    () => cluster.update(db, mounting(pick([0, 1, 1, 2]), pick([['aa', 'bb'], ['bb', 'aa'], ['aa', 'bb', 'cc']]))),
+    () =>
+      cluster.update(
+        db,
+        mounting(
+          pick([0, 1, 1, 2]),
+          pick([
+            ['aa', 'bb'],
+            ['bb', 'aa'],
+            ['aa', 'bb', 'cc'],
+          ]),
+        ),
+      ),
     () => tables.service(tool) && attempt({ op: 'service.remove', id: tool }),
     () => attempt({ op: 'transfer.abandon', id: `m${serial - 1}`, as: 'cancelled', reason: '' }),
   ]
@@ -120,11 +135,13 @@ function play(seed: number): readonly string[] {
     act()
     write()
     cluster.nowMs += 300
-    for (const [name, count] of truth) assert.equal(disks.get(`${homeOf(tables, name)?.node} ${name}`), count, `${name} has lost writes`)
+    for (const [name, count] of truth)
+      assert.equal(disks.get(`${homeOf(tables, name)?.node} ${name}`), count, `${name} has lost writes`)
   }
   write()
   for (let step = 0; step < 200; step++) turn(step < 2 ? move : pick(random() < 0.08 ? upsets : progress))
-  for (const id of nodes) attempt({ op: 'node.status', id, state: 'ready', message: '' }, { op: 'node.update', id, availability: 'active' })
+  for (const id of nodes)
+    attempt({ op: 'node.status', id, state: 'ready', message: '' }, { op: 'node.update', id, availability: 'active' })
   cluster.update(db, mounting(1, ['aa', 'bb']))
   const isOpen = (): boolean =>
     [...tables.spares()].length > 0 ||
@@ -143,7 +160,7 @@ function play(seed: number): readonly string[] {
 
 t.test('under faults a move never has two writers, never starts a task on partial data, and keeps its source', async (t) => {
   const seen = new Set<string>()
-  for (let seed = 1; seed <= Number(process.env.SKEIN_TEST_SEEDS ?? 100); seed++) {
+  for (let seed = 1; seed <= 100; seed++) {
     try {
       for (const each of play(seed)) seen.add(each)
     } catch (error) {
