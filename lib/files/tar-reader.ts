@@ -4,15 +4,13 @@ import { blockBytes, type TarEntry, typeFlags } from './tar.js'
 
 export interface ReadEntry extends Required<Omit<TarEntry, 'type' | 'more'>> {
   /** `other` is a device, a pipe, a sparse file or an unknown type. */
-  readonly type: PlainType | 'other'
+  readonly type: TarEntry['type'] | 'other'
   readonly isPipe?: boolean
   /** Of a sparse file in GNU's old format or its format 1.0. `content` and `sizeBytes` are those of the extents alone. */
   readonly sparse?: Sparse
   /** Valid until the next entry is asked for. What is not read is skipped. */
   readonly content: AsyncIterable<Buffer>
 }
-
-type PlainType = Exclude<TarEntry['type'], 'pipe'>
 
 interface Sparse {
   readonly sizeBytes: number
@@ -23,7 +21,7 @@ interface Sparse {
 const extentsMax = 1_000_000
 /** Paths have at most 4 KiB, and extended attributes 64 KiB. */
 const extensionBytesMax = 128 * 1024
-const types = new Map<string, PlainType>([
+const types = new Map<string, TarEntry['type']>([
   ['\0', 'file'],
   ...(['file', 'hard-link', 'link', 'directory'] as const).map((type) => [typeFlags[type], type] as const),
 ])

@@ -3,7 +3,7 @@
 export interface TarEntry {
   /** One character for each byte, because a file's name need not be UTF-8. The same holds for `link`. */
   readonly path: string
-  readonly type: 'file' | 'directory' | 'link' | 'hard-link' | 'pipe'
+  readonly type: 'file' | 'directory' | 'link' | 'hard-link'
   readonly mode: number
   readonly sizeBytes: number
   readonly modifiedMs: number
@@ -14,6 +14,9 @@ export interface TarEntry {
   /** Further records for the extended header. */
   readonly more?: Readonly<Record<string, string>>
 }
+
+/** Only the archive of a volume holds named pipes. */
+type Written = Omit<TarEntry, 'type'> & { readonly type: keyof typeof typeFlags }
 
 export const blockBytes = 512
 export const typeFlags = { file: '0', 'hard-link': '1', link: '2', directory: '5', pipe: '6' } as const
@@ -30,7 +33,7 @@ export function paddingOf(sizeBytes: number): Buffer {
 }
 
 /** Values that do not fit their field go into an extended header. */
-export function headerOf(entry: TarEntry): Buffer {
+export function headerOf(entry: Written): Buffer {
   const { path, link = '', sizeBytes, type, uid = 0, gid = 0 } = entry
   const fits = (text: string): boolean => /^[ -~]{0,100}$/.test(text)
   const extended = Buffer.from(
@@ -57,7 +60,7 @@ function paxRecord(key: string, value: string): string {
   return `${bytes + String(bytes + String(bytes).length).length}${rest}`
 }
 
-function block({ path, mode, sizeBytes, modifiedMs, link = '', uid = 0, gid = 0 }: TarEntry, typeFlag: string): Buffer {
+function block({ path, mode, sizeBytes, modifiedMs, link = '', uid = 0, gid = 0 }: Written, typeFlag: string): Buffer {
   const bytes = Buffer.alloc(blockBytes)
   const octal = (value: number, digits: number): string =>
     Math.max(0, Math.min(value, fieldMax)).toString(8).padStart(digits, '0')

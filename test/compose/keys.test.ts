@@ -32,7 +32,7 @@ function classOf(keys: readonly string[]): string {
   const isHere = ({ path }: { readonly path: string }): boolean => path.replace(/\.a(?=\.)|\[0\]/g, '') === keys.join('.')
   const why = findings.problems.find(isHere)?.why ?? ''
   if (why.startsWith('unknown key')) return 'unknown'
-  if (/only whole|stores \w+ itself|as they are/.test(why)) return 'refused'
+  if (/only whole|stores \w+ itself|as they are|move it there/.test(why)) return 'refused'
   return findings.notHonoured.some(isHere) ? 'reported' : 'read'
 }
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { readArguments } from './arguments.js'
-import { formatStep, kinds, parseSteps, type Step } from './steps.js'
+import { formatStep, kinds, parseSteps, type Step, undrawnKinds } from './steps.js'
 import { drawYear } from './year.js'
 
 function firstSteps(seed: number, count: number): Step[] {
@@ -13,7 +13,10 @@ t.test('a seed always draws the same year, and twenty seeds draw every kind', as
   t.strictSame(firstSteps(7, 30), firstSteps(7, 30))
   t.strictNotSame(firstSteps(7, 30), firstSteps(8, 30))
   const steps = Array.from({ length: 20 }, (_, seed) => firstSteps(seed, 12)).flat()
-  t.same([...new Set(steps.map(({ action }) => action.kind))].sort(), kinds.toSorted())
+  t.same(
+    [...new Set(steps.map(({ action }) => action.kind))].sort(),
+    kinds.filter((kind) => !undrawnKinds.includes(kind)).toSorted(),
+  )
   t.ok(steps.some(({ meanwhile }) => meanwhile !== undefined))
 })
 

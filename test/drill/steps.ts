@@ -109,6 +109,9 @@ const wordsByKind = new Map<string, Words>(Object.entries({ ...changeWords, ...f
 
 export const kinds = [...wordsByKind.keys()]
 
+/** Only lists of steps name these, because the simulated cluster has no files to copy. */
+export const undrawnKinds: readonly string[] = ['move', 'restore-copy']
+
 export function isFault(action: Action): action is Fault {
   return action.kind in faultWords
 }
