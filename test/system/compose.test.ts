@@ -83,18 +83,17 @@ t.test('skein run prints an address that answers', async (t) => {
   t.equal(await open(output, '/hostname'), 'hello\n')
 })
 
-t.test('old generations of a secret stay exactly as long as a kept version needs them', async (t) => {
+t.test('old generations of a secret stay exactly as long as a kept release needs them', async (t) => {
   const dir = lab.dir()
   const stack = 'services: {web: {command: x, secrets: [key], deploy: {replicas: 0}}}\nsecrets: {key: {file: key}}'
   writeFileSync(join(dir, 'compose.yaml'), stack)
-  for (let number = 1; number <= 8; number++) {
+  for (let number = 1; number <= 12; number++) {
     writeFileSync(join(dir, 'key'), `value ${number}`)
     await skein(dir, 'deploy many --yes')
   }
-  const needed = (await peer.services.versions('many_web')).flatMap(({ secrets }) => secrets).sort()
+  const needed = Array.from({ length: 10 }, (_, at) => `many_key-${at + 3}`).sort()
   t.strictSame(
     (await peer.secrets.list()).items.map(({ name }) => name),
     needed,
   )
-  t.strictSame([needed.includes('many_key-2'), needed.includes('many_key-4')], [false, true])
 })
