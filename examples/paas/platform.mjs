@@ -7,6 +7,7 @@ const stack = 'app'
 const labels = { 'paas.tenant': 'true' }
 const bodyBytesMax = 256 * 1024
 const tenantsMax = 100
+const leaving = { 'paas.leaving': 'true' }
 
 /** What each tenant gets. Host paths, processes, devices and published ports stay closed, because nothing here opens them. */
 export const smallPlan = {
@@ -42,8 +43,10 @@ class Refusal extends Error {
 /**
  * @param url The access key of a cluster's admin.
  * @param domain Tenants get `NAME.domain`. Point `*.domain` at the nodes.
+ * @param leaveWithinMs How long a tenant that leaves waits for the answer.
+ * @param sweepEveryMs How often unfinished removals are tried again.
  */
-export async function createPlatform(url, { domain, plan = smallPlan }) {
+export async function createPlatform(url, { domain, plan = smallPlan, leaveWithinMs = 20_000, sweepEveryMs = 30_000 }) {
   const admin = await connect(url)
   const managers = url.slice(url.lastIndexOf('@') + 1)
 
@@ -92,21 +95,43 @@ export async function createPlatform(url, { domain, plan = smallPlan }) {
     return { lines }
   }
 
-  /** The tenant's key lasts until the last call, so a removal that fails half way can be repeated. */
-  async function leave({ client, name }) {
-    for (const each of (await client.stacks.list()).items) await client.stacks.remove(each.name)
-    // A token also works against the cluster itself, so the namespace may hold more than the stack.
-    for (const { id } of (await client.services.list()).items) await client.services.remove(id, { wait: true })
-    while ((await client.tasks.list()).items.length > 0) await sleep(200)
-    for (const kind of ['secrets', 'configs', 'networks', 'volumes'])
-      for (const each of (await client[kind].list()).items)
-        if (kind !== 'networks' || each.name !== 'default') await client[kind].remove(each.name)
-    const { duties, kv, machines } = admin.namespace(name)
-    await duties.evict()
-    for await (const { key } of kv.list('')) await kv.delete(key)
-    for (const each of (await machines.list()).items) await machines.remove(each.name)
-    await admin.namespaces.remove(name)
-    return { removed: name }
+  /** Tasks on a node that is down keep their namespace. The label lets `sweep` finish later, also after a restart. */
+  async function leave({ name }) {
+    await admin.namespaces.update(name, { labels: leaving })
+    for (const endMs = Date.now() + leaveWithinMs; Date.now() < endMs; await sleep(200))
+      if (await tryToRemove(name)) return { removed: name }
+    return { leaving: name }
+  }
+
+  /** Waits for nothing, and can be repeated. A token also works against the cluster, so there may be more than the stack. */
+  async function tryToRemove(name) {
+    const tenant = admin.namespace(name)
+    const all = async (kind) => (await tenant[kind].list()).items
+    try {
+      // Another sweep may have finished, and a new tenant may have the name.
+      if ((await admin.namespaces.list({ labels: leaving })).items.every((each) => each.name !== name)) return true
+      for (const key of await all('access')) if (key.namespace === name) await tenant.access.revoke(key.id)
+      for (const { id } of await all('services')) await tenant.services.remove(id)
+      if ((await all('tasks')).length > 0) return false
+      for (const kind of ['secrets', 'configs', 'networks', 'machines', 'images'])
+        for (const each of await all(kind))
+          if (kind !== 'networks' || each.name !== 'default') await tenant[kind].remove(each.name)
+      // `force` gives up the data on a node that is down or gone.
+      for (const each of await all('volumes')) await tenant.volumes.remove(each.name, { force: true })
+      for (const { registry } of await all('registries')) await tenant.registries.logout(registry)
+      await tenant.duties.evict()
+      for await (const { key } of tenant.kv.list('')) await tenant.kv.delete(key)
+      await admin.namespaces.remove(name)
+      return true
+    } catch (error) {
+      // Something is still in use, or another sweep was faster.
+      if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return false
+      throw error
+    }
+  }
+
+  async function sweep() {
+    for (const { name } of (await admin.namespaces.list({ labels: leaving })).items) await tryToRemove(name).catch(console.error)
   }
 
   async function answer(request, signal) {
@@ -124,12 +149,16 @@ export async function createPlatform(url, { domain, plan = smallPlan }) {
     // The end of the response also ends the tenant's connection, and the calls on it.
     const closed = new AbortController()
     response.once('close', () => closed.abort())
-    const [status, body] = await answer(request, closed.signal).then((value) => [200, value], failureOf)
+    const [status, body] = await answer(request, closed.signal).then((value) => [value.leaving ? 202 : 200, value], failureOf)
     // Names, logs and errors hold a tenant's text. As JSON it is never taken for a page.
     response.writeHead(status, { 'content-type': 'application/json', 'x-content-type-options': 'nosniff' })
     response.end(`${JSON.stringify(body)}\n`)
   })
-  return server.once('close', () => admin.stop())
+  const sweeper = setInterval(() => sweep().catch(console.error), sweepEveryMs)
+  return server.once('close', () => {
+    clearInterval(sweeper)
+    admin.stop()
+  })
 }
 
 async function textOf(request) {

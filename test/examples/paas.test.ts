@@ -1,6 +1,6 @@
 import '../support/short-watch.js'
 import { once } from 'node:events'
-import type { Server } from 'node:http'
+import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { processDriver } from '../../lib/index.js'
@@ -13,7 +13,8 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
   const peer = await startPeer(t, { drivers: [processDriver()] })
   const { key } = await peer.access.create({ name: 'paas', role: 'admin' })
   // Processes stand in for containers, so that the test needs no engine.
-  const server: Server = await createPlatform(key, { domain: 'paas.test', plan: { ...smallPlan, allow: ['all'] } })
+  const plan = { ...smallPlan, allow: ['all'] }
+  const server: Server = await createPlatform(key, { domain: 'paas.test', plan, leaveWithinMs: 0, sweepEveryMs: 100 })
   t.teardown(() => void server.close().closeAllConnections())
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const ask = async (method: string, path: string, token = '', body?: string) => {
@@ -36,7 +37,16 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
   t.match(await ask('GET', '/logs/web', other), { status: 404 })
 
   await peer.namespace('ada').kv.put('left', 'behind')
-  t.match(await ask('DELETE', '/account', token), { status: 200 })
+  const registry = createServer((_request, response) => response.end('{}'))
+  t.teardown(() => void registry.close().closeAllConnections())
+  await once(registry.listen(0, '127.0.0.1'), 'listening')
+  const login = { registry: `127.0.0.1:${(registry.address() as AddressInfo).port}`, username: 'ada', password: 'secret' }
+  await peer.namespace('ada').registries.login(login)
+  t.match(await ask('DELETE', '/account', token), { status: 202 }, 'the answer waits for no task')
+  await eventually(
+    'the sweep removes the namespace',
+    async () => (await peer.namespaces.list({ name: 'ada' })).items.length === 0,
+  )
   t.match(await ask('GET', '/logs/web', token), { status: 401 })
-  await t.rejects(peer.namespaces.get('ada'), { code: 'ERR_SKEIN_NOT_FOUND' })
+  t.match(await ask('GET', '/logs/web', other), { status: 404 }, 'the other tenant stays')
 })
