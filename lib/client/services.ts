@@ -116,7 +116,12 @@ export function servicesOver(calls: Calls): PlainCalls['services'] {
         await planned([spec], o, (specs) => call('rollouts.plan', { specs, missing: 'refuse' }, o, { name: 'services.plan' }))
       )[0] as ServicePlan,
     planAll: (given, o) =>
-      planned(given, o, (specs) => call('rollouts.plan', { specs, missing: 'assume' }, o, { name: 'services.planAll' })),
+      planned(given, o, (specs) =>
+        call('rollouts.plan', { specs, missing: 'assume', ...(o?.removed && { removed: [...o.removed] }) }, o, {
+          own: ['removed'],
+          name: 'services.planAll',
+        }),
+      ),
     apply: async ({ spec, version }, o) =>
       await (version === 0 ? services.create(spec, o) : services.replace(spec?.name, spec, version, o)),
     converge(ref, o = {}, ...extra) {

@@ -41,8 +41,10 @@ export interface NamespaceChange extends SettingsChange {
 
 /** What a caller means to write. */
 export interface CheckedChange {
-  /** The services to create or replace, in that order. */
+  /** The services to create or replace. */
   readonly services?: readonly ServiceSpec[]
+  /** The names of the services to remove. Quotas judge the state after the whole change. */
+  readonly removed?: readonly string[]
   /** The networks to create. */
   readonly networks?: readonly NetworkSpec[]
   /** The images to build. */
@@ -89,7 +91,7 @@ export interface Namespaces {
    */
   update(name: string, change: NamespaceChange, o?: Call): Promise<NamespaceDetail>
   /**
-   * Lists all that the wall of the call's namespace would refuse in a change. Changes nothing.
+   * Lists all that the wall of the call's namespace would refuse in a change. In `default`, those are other namespaces' hosts and ports. Changes nothing.
    * @throws ERR_SKEIN_OVER_QUOTA if the wall refuses nothing, but the change would exceed a quota; ERR_SKEIN_INVALID_SPEC
    */
   check(change: CheckedChange, o?: Call): Promise<readonly ClosedSetting[]>
@@ -147,6 +149,7 @@ export const namespaceVerbs = {
   'namespaces.check': verb({
     params: v.strictObject({
       services: v.optional(v.array(spec)),
+      removed: v.optional(v.array(shortText)),
       networks: v.optional(v.array(v.looseObject({ name: shortText }))),
       builds: v.optional(
         v.array(v.looseObject({ image: shortText, labels: v.optional(labels), network: v.optional(shortText) })),

@@ -5,7 +5,7 @@ import { type DefinitionKind, type ReleaseOutcome, releaseStages } from '../mode
 import type { ServiceSpec } from '../model/service.js'
 import { returns, verb } from './define.js'
 import type { List } from './objects.js'
-import { count, shortText } from './schemas.js'
+import { count, shortText, spec } from './schemas.js'
 
 /** One change of one object, by its name in the cluster. */
 export interface StackChange {
@@ -95,6 +95,9 @@ export const releaseVerbs = {
       since: count,
       scaled: v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax)),
       rollbackTo: v.optional(count),
+      /** For the quotas of a namespace: the specs that the deploy will write, and the services that it will prune. */
+      services: v.optional(v.array(spec)),
+      removed: v.optional(v.array(shortText)),
     }),
     result: returns<{ readonly id: string; readonly number: number } | null>(),
     effect: 'write',

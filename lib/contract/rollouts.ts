@@ -5,7 +5,7 @@ import type { ServiceSpec } from '../model/service.js'
 import type { ServicePlan } from '../model/service-plan.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
-import { byRef, count, ref, spec } from './schemas.js'
+import { byRef, count, ref, shortText, spec } from './schemas.js'
 import type { Service } from './service-state.js'
 
 /** The current version of a service, or an earlier version that a rollback can restore. */
@@ -46,8 +46,11 @@ export interface ServiceRollouts {
   resumeRollout(ref: string, o?: WaitingCall): Promise<Service>
   /** Works out what creating or updating the service named `spec.name` would do. Changes nothing. */
   plan(spec: ServiceSpec, o?: Call): Promise<ServicePlan>
-  /** Plans several changes, each on the result of the earlier ones. Missing secrets, configs and networks are assumed. */
-  planAll(specs: readonly ServiceSpec[], o?: Call): Promise<readonly ServicePlan[]>
+  /**
+   * Plans several changes, each on the result of the earlier ones. Missing secrets, configs and networks are assumed.
+   * A namespace's quotas judge the end state, without the services that `removed` names.
+   */
+  planAll(specs: readonly ServiceSpec[], o?: Call & { readonly removed?: readonly string[] }): Promise<readonly ServicePlan[]>
   /** Carries out a plan. @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since */
   apply(plan: Pick<ServicePlan, 'spec' | 'version'>, o?: WaitingCall): Promise<Service>
 }
@@ -80,7 +83,11 @@ export const rolloutVerbs = {
     level: 3,
   }),
   'rollouts.plan': verb({
-    params: v.strictObject({ specs: v.array(spec), missing: v.picklist(['refuse', 'assume']) }),
+    params: v.strictObject({
+      specs: v.array(spec),
+      missing: v.picklist(['refuse', 'assume']),
+      removed: v.optional(v.array(shortText)),
+    }),
     result: returns<{ readonly items: readonly ServicePlan[] }>(),
     effect: 'read',
     stale: 'refused',

@@ -69,6 +69,16 @@ export interface Release extends InNamespace {
   readonly scaled: readonly string[]
   /** The release that this one restores. */
   readonly rollbackTo?: number
+  /** Only in the newest release of a namespace's stack, if its deploy prunes or shrinks a service. */
+  readonly overlap?: Overlap
+}
+
+/** What a deploy will give back, by quota. Its own writes may use that room in advance. */
+export interface Overlap {
+  /** The namespace's use when the deploy began. */
+  readonly before: Readonly<Record<string, number>>
+  /** Each service that is pruned or shrinks, with its use at the end. */
+  readonly leaving: readonly { readonly id: string; readonly keeps: Readonly<Record<string, number>> }[]
 }
 
 /** @param releases Oldest first. */

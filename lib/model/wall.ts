@@ -64,9 +64,12 @@ export function groupsOfNetwork(engine: EngineNetwork | undefined): readonly Set
 export function objectionsToSpec(tenant: Tenant, spec: ServiceSpec, resolved: ResolvedServiceSpec): readonly Objection[] {
   const hint = (path: string) => (path === 'task.driver' && spec.task.driver === undefined ? 'a task without an image ' : '')
   const settings = closed(tenant, guardedInSpec(spec)).map(({ path, why }) => ({ path, why: hint(path) + why }))
-  // A short form may stand for several ports.
-  const indexes = (spec.ports ?? []).flatMap((port, at) => (typeof port === 'object' ? at : parsePorts(port, '').map(() => at)))
-  return [...settings, ...ungranted(tenant, resolved, indexes)]
+  return [...settings, ...ungranted(tenant, resolved, portIndexes(spec))]
+}
+
+/** For each resolved port, its place in the spec. A short form may stand for several ports. */
+export function portIndexes({ ports = [] }: ServiceSpec): readonly number[] {
+  return ports.flatMap((port, at) => (typeof port === 'object' ? at : parsePorts(port, '').map(() => at)))
 }
 
 /** Objections to a caller's spec only. The leader's own writes may carry these labels, and a priority that was once allowed. */

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { inlineDriver } from '../../lib/index.js'
+import { connect, inlineDriver } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 const drivers = [inlineDriver({ functions: { serve: async ({ signal }) => void (await once(signal, 'abort')) } })]
@@ -53,9 +53,59 @@ t.test('a deploy that the namespace does not admit names its lines, and leaves n
   for (const call of [team.stacks.plan, team.stacks.deploy])
     await t.rejects<unknown>(call({ ...source, text }), {
       code: 'ERR_SKEIN_OVER_QUOTA',
-      message: /^compose.yaml:3 +service app_b: over the quota tasks .* uses 1 of 2 and would need 2 more/,
+      message: /^compose.yaml:3 +service app_b: over the quota tasks .* uses 0 of 2 and would need 3 more/,
     })
   await peer.namespaces.remove('team')
+})
+
+const idle = (replicas: number, more = '') =>
+  `{ x-skein-driver: inline, command: serve, deploy: { replicas: ${replicas}, update_config: { monitor: 100ms } }, ${more} }`
+
+t.test('a deploy and a rollback are judged by their end state', async (t) => {
+  await peer.namespaces.create({ name: 'full', allow: ['process'], quota: { tasks: 4 } })
+  const { stacks } = peer.namespace('full')
+  const deploy = (services: string, o = {}) => stacks.deploy({ name: 's', text: `services: { ${services} }` }, o)
+  await deploy(`one: ${idle(4)}`)
+  await deploy(`big: ${idle(3)}, one: ${idle(1)}`)
+  t.match(await stacks.planRollback('s'), { remove: [{ name: 's_big' }], services: [{ name: 's_one' }] })
+  t.match(await stacks.rollback('s'), { rollbackTo: 1, removed: ['s_big'] })
+  await t.rejects(deploy(`two: ${idle(4)}`), /uses 4 of 4 and would need 4 more/)
+  await t.rejects(deploy(`two: ${idle(5)}`, { prune: true }), /uses 4 of 4 and would need 1 more/)
+
+  const stop = new AbortController()
+  const onProgress = ({ type }: { readonly type: string }): void => void (type === 'waiting' && stop.abort())
+  await t.rejects(deploy(`two: ${idle(3)}`, { prune: true, signal: stop.signal, onProgress }), { code: 'ERR_SKEIN_ABORTED' })
+  await t.rejects(peer.namespace('full').services.scale('s_two', 4), /uses 7 of 4/, 'an abandoned deploy lets nothing more in')
+  await t.rejects(deploy(`three: ${idle(2)}`, { prune: true }), /over twice its quota.*nothing was changed/)
+  t.match(await deploy(`two: ${idle(4)}`, { prune: true }), { removed: ['s_one'] })
+})
+
+t.test('a refusal names the earlier values that fill the quota of secrets', async (t) => {
+  await peer.namespaces.create({ name: 'keys', allow: ['process'], quota: { secrets: 2 } })
+  const { stacks, secrets } = peer.namespace('keys')
+  const text = `services: { a: ${idle(0, 'secrets: [key]')} }\nsecrets: { key: { file: key } }`
+  const deploy = (key: string) => stacks.deploy({ name: 's', text, files: { key } })
+  for (const key of ['1', '2']) await deploy(key)
+  await t.rejects(deploy('3'), /uses 2 of 2 .* kept for rollbacks .* skein secret rm s_key makes room/)
+  await secrets.remove('s_key')
+  t.match(await deploy('3'), { secretsCreated: ['s_key-3'] })
+})
+
+t.test("a deploy in default changes nothing if it needs a namespace's port or host", async (t) => {
+  await peer.namespaces.create({ name: 'owner', ports: [8100], hosts: ['owner.test'] })
+  const text = `services:
+  a: { image: app }
+  b: { image: app, ports: ['8100:80'] }
+  c: { image: app, x-skein-routes: [owner.test] }`
+  await t.rejects(peer.stacks.deploy({ name: 'late', text }), {
+    code: 'ERR_SKEIN_INVALID_STACK',
+    message: /:3 .* 8100 is given to namespace owner.*\n.*:4 .* owner.test is given to namespace owner/,
+  })
+  await t.rejects(peer.stacks.get('late'), { code: 'ERR_SKEIN_NOT_FOUND' })
+  const { key } = await peer.access.create({ name: 'ci', role: 'deployer', namespace: 'default' })
+  const client = await connect(key)
+  t.teardown(() => client.stop())
+  await t.rejects(client.stacks.plan({ name: 'late', text }), /8100 is given to a namespace;/)
 })
 
 t.test('the shop needs only its host name', async (t) => {

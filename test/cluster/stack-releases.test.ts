@@ -113,10 +113,12 @@ t.test('at its quota a namespace loses old releases, and is refused only when no
   for (let tag = 1; tag <= 5; tag++) await cluster.stacks.deploy(padded(tag))
   t.match(await outline(cluster), { length: 3, 0: /^5 succeeded/ })
   await cluster.stacks.deploy({ ...padded(1), name: 'blog' })
-  await t.rejects(cluster.stacks.deploy({ ...padded(1), name: 'wiki' }), {
-    code: 'ERR_SKEIN_OVER_QUOTA',
-    message: /releaseBytes/,
-  })
+  for (const wait of [true, false])
+    await t.rejects(cluster.stacks.deploy({ ...padded(1), name: 'wiki' }, { wait }), {
+      code: 'ERR_SKEIN_OVER_QUOTA',
+      message: /releaseBytes/,
+    })
+  await t.rejects(cluster.services.get('wiki_web'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'nothing was written')
 
   for (const { id } of (await cluster.services.list()).items) await cluster.services.remove(id)
   await peer.namespaces.remove('team')

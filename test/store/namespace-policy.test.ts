@@ -145,6 +145,27 @@ t.test('paused rollouts cannot keep more than twice the quota', async (t) => {
   t.throws(() => cluster.write('shop/c', reserving(1, 1.9)), /unfinished rollouts, namespace shop uses 3.8/)
 })
 
+t.test('a history stays bounded if a deploy writes more than it has announced', async (t) => {
+  const cluster = new TenantCluster({ shop: { quota: { releaseBytes: 2_000 } } })
+  const of = { stack: 's', namespace: 'shop', id: 'r' }
+  cluster.apply({ op: 'release.begin', ...of, by: '', since: 0, scaled: [], replaced: { outcome: 'succeeded', reason: '' } })
+  cluster.write('shop/web', { labels: { 'com.docker.stack.namespace': 's', pad: 'x'.repeat(4_000) } })
+  cluster.apply({ op: 'release.report', ...of, stage: 'written' })
+  t.match(cluster.tables.releasesOf(of), [{ stage: 'written', services: { length: 0 } }])
+})
+
+t.test('a refused removal names the service and the node that it waits for', async (t) => {
+  const cluster = new TenantCluster({ shop: {} })
+  const node = cluster.node('n')
+  const id = cluster.write('shop/web')
+  cluster.settleWithin()
+  cluster.apply({ op: 'node.status', id: node, state: 'down', message: '' }, { op: 'service.remove', id })
+  t.throws(
+    () => cluster.apply({ op: 'namespace.remove', name: 'shop' }),
+    /still stop: web on \S+ which is down\); wait .* skein node rm --force/,
+  )
+})
+
 t.test('specs, networks and payloads have quotas', async (t) => {
   const cluster = new TenantCluster({ shop: { quota: { networks: 1, configs: 2, configBytes: 10 } } })
   const large = { task: { image: 'app', env: { A: 'x'.repeat(100_000) } }, mode: { replicas: 30 } }

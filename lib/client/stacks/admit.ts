@@ -6,9 +6,11 @@ import { type DeployPlan, namespaceLabel } from '../../compose/deploy-plan.js'
 import { originOf, refusalOfStack } from '../../compose/load-from.js'
 import type { Stack, StackConfig } from '../../compose/loaded-stack.js'
 import type { Setting } from '../../compose/places.js'
+import type { ClosedSetting } from '../../contract/namespaces.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Mount } from '../../model/mount.js'
-import type { InNamespace } from '../../model/namespace.js'
+import { defaultNamespace, type InNamespace } from '../../model/namespace.js'
+import type { PayloadKind } from '../../model/payload.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { refuseObjections } from '../../model/wall.js'
 import { dataVolumeOf } from '../files/travel.js'
@@ -27,37 +29,65 @@ export async function namespaceOfDeploy(flow: Workflow, current: readonly InName
   return (current[0] ?? (await flow.cluster.networks.list({}, flow.call)).items[0])?.namespace
 }
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, or ERR_SKEIN_NOT_ALLOWED for a stack without files; ERR_SKEIN_OVER_QUOTA */
-export async function admitDeploy(flow: Workflow, namespace: string, writes: Writes): Promise<void> {
-  const { stack, services: plan } = writes
+/** The specs that a deploy writes, and the names that it prunes. */
+export function serviceChangesOf({ stack, services: plan }: Pick<Writes, 'stack' | 'services'>) {
   const changed = new Map([...plan.create, ...plan.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
+  return { services: stack.services.flatMap(({ name }) => changed.get(name) ?? []), removed: plan.remove.map(({ name }) => name) }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, or ERR_SKEIN_NOT_ALLOWED for a stack without files; ERR_SKEIN_OVER_QUOTA */
+export async function admitDeploy(flow: Workflow, namespace: string | undefined, writes: Writes): Promise<void> {
+  const problems = await (namespace === undefined ? problemsInDefault(flow, writes) : problemsInNamespace(flow, writes))
+  const [first] = problems
+  if (first === undefined) return
+  const origin = originOf(writes.stack)
+  if (origin === undefined) refuseObjections(namespace ?? defaultNamespace, `${first.kind} ${first.name}`, problems)
+  else
+    throw refusalOfStack(
+      origin.files,
+      problems.map((problem) => ({ ...origin.placeOf(problem), why: problem.why })).sort((a, b) => a.line - b.line),
+    )
+}
+
+/** Only the hosts and ports of other namespaces bind `default`. */
+async function problemsInDefault(flow: Workflow, writes: Writes): Promise<readonly ClosedSetting[]> {
+  const services = serviceChangesOf(writes).services.filter(({ ports, routes }) => ports?.length || routes?.length)
+  if (services.length === 0) return []
+  // An older manager lacks the verb, and a worker's key may not call it. Each write is checked in any case.
+  return await flow.cluster.namespaces.check({ services }, flow.call).catch(() => [])
+}
+
+async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<readonly ClosedSetting[]> {
+  const { stack } = writes
   const sized = ({ name, data, labels }: StackConfig) => ({
     name,
     sizeBytes: data.length + Buffer.byteLength(Object.entries(labels).flat().join('')),
   })
   const change = {
-    services: stack.services.flatMap(({ name }) => changed.get(name) ?? []),
+    ...serviceChangesOf(writes),
     networks: writes.networks,
     builds: stack.builds.map(({ service, labels, network }) => ({ image: service, labels, network })),
     secrets: writes.secrets.create.map(sized),
     configs: writes.configs.create.map(sized),
   }
   const origin = originOf(stack)
-  const problems = await flow.cluster.namespaces.check(change, flow.call).catch((error: unknown) => {
+  return await flow.cluster.namespaces.check(change, flow.call).catch((error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
     const [kind, name = ''] = error.detail.subject.split(' ')
     const place = origin?.placeOf({ kind: kind as Setting['kind'], name, path: '' })
     const where = place === undefined ? '' : `${basename(place.file)}:${place.line}  `
-    throw new SkeinError(error.code, `${where}${error.message}; nothing was changed`, error.detail)
+    const hint = kind === 'secret' || kind === 'config' ? earlierValues(kind, writes[`${kind}s`]) : ''
+    throw new SkeinError(error.code, `${where}${error.message}${hint}; nothing was changed`, error.detail)
   })
-  const [first] = problems
-  if (first === undefined) return
-  if (origin === undefined) refuseObjections(namespace, `${first.kind} ${first.name}`, problems)
-  else
-    throw refusalOfStack(
-      origin.files,
-      problems.map((problem) => ({ ...origin.placeOf(problem), why: problem.why })).sort((a, b) => a.line - b.line),
-    )
+}
+
+/** Only the user can decide that no rollback needs an earlier value. */
+function earlierValues(kind: PayloadKind, { spare, outdated }: PayloadPlan): string {
+  const [oldest] = spare
+  if (outdated.length === 0) return ''
+  if (oldest === undefined) return `; a new value needs room beside the ${kind} that it replaces`
+  const names = `${spare.slice(0, 5).join(', ')}${spare.length > 5 ? ' and others' : ''}`
+  return `; earlier values are kept for rollbacks and count too (${names}): skein ${kind} rm ${oldest} makes room, and gives up the rollbacks that need it`
 }
 
 /**

@@ -12,6 +12,7 @@ import { warnOfImageVolumes } from '../waiting/image-volumes.js'
 import { warnOfKeptFiles } from '../waiting/kept-files.js'
 import { noteUnreachableNames } from '../waiting/unreachable-names.js'
 import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
+import { serviceChangesOf } from './admit.js'
 import { DeployRecord } from './deploy-record.js'
 import { withImagesBuilt } from './images.js'
 import { OpenRelease } from './open-release.js'
@@ -101,7 +102,13 @@ async function beginRelease(flow: Workflow, prepared: PreparedDeploy, target: Ro
   if (!diffOf(prepared).hasChanges && target?.isNewest !== false) return new OpenRelease(flow)
   const { stack, since } = prepared
   const scaled = target?.scaled ?? stack.services.filter(({ mode }) => mode?.replicas !== undefined).map(({ name }) => name)
-  return await OpenRelease.begin(flow, { stack: stack.name, since, scaled, ...(target && { rollbackTo: target.number }) })
+  return await OpenRelease.begin(flow, {
+    stack: stack.name,
+    since,
+    scaled,
+    ...(prepared.namespace !== undefined && serviceChangesOf(prepared)),
+    ...(target && { rollbackTo: target.number }),
+  })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a service of the stack was written since the plan was made */

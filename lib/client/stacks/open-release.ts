@@ -46,9 +46,8 @@ export class OpenRelease {
     try {
       await this.#flow.cluster.releases.report({ ...this.#ref, stage }, this.#flow.call)
       this.#stage = stage
-    } catch (error) {
+    } catch {
       // The wait outlasts a lost quorum, and the last report makes up for this one.
-      if (isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
     }
   }
 

@@ -17,6 +17,8 @@ export interface PayloadPlan extends Pick<ConfigPlan<Stored>, 'create' | 'relabe
   readonly names: ReadonlyMap<string, string>
   /** The other generations. */
   readonly outdated: readonly Stored[]
+  /** The names of the outdated generations that no service uses now, oldest first for each name. */
+  readonly spare: readonly string[]
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS if a name belongs to someone else, ERR_SKEIN_NOT_FOUND for a missing external one */
@@ -52,7 +54,8 @@ export async function planPayloads(
   }
   const desired = given.map((payload) => asGeneration(payload, names.get(payload.name) ?? payload.name))
   const { create, relabel } = configPlan(kept, { name: stack.name, configs: desired })
-  return { create, relabel, names, outdated }
+  const spare = outdated.flatMap(({ name }) => (inUse.has(name) ? [] : name)).reverse()
+  return { create, relabel, names, outdated, spare }
 }
 
 /** Removes the outdated generations that no kept version of these services and no kept release needs, and returns their names. */

@@ -24,7 +24,9 @@ export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions
   const lacking = services.unchanged.filter(({ running, desired }) => running < desired || desired === 0)
   const rehearsed = new Map([...lacking.map(({ name, spec }) => [name, spec] as const), ...changed])
   const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (rehearsed.get(spec.name) ?? [])))
-  const all = await flow.cluster.services.planAll(specs, flow.call)
+  // The quotas were judged with all services, so those that are left out here must not count with their old size.
+  const removed = [...services.remove.map(({ name }) => name), ...built]
+  const all = await flow.cluster.services.planAll(specs, { ...flow.call, ...(prepared.namespace !== undefined && { removed }) })
   return { ...diffOf(prepared), services: all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined) }
 }
 

@@ -31,6 +31,8 @@ export interface PreparedDeploy {
   readonly files: StackFiles
   /** The version of the store at which the services were read. */
   readonly since: number
+  /** Undefined in `default`. */
+  readonly namespace: string | undefined
 }
 
 export interface PrepareOptions {
@@ -66,8 +68,8 @@ export async function prepareDeploy(flow: Workflow, given: Stack, { prune, build
   const services = deployPlan(current, stack, { prune })
   refuseImpossible(services)
   refuseLostRoutes(stack.notHonoured, services)
-  if (namespace !== undefined) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
-  return { stack, services, networks, secrets, configs, files, since }
+  if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
+  return { stack, services, networks, secrets, configs, files, since, namespace }
 }
 
 function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {

@@ -237,8 +237,16 @@ export class ServiceWriter {
       this.#record.takeBack('create', name)
       this.#flow.note('handover', `${name} is removed again`)
     }
-    if (this.#current.has(service.name)) await services.update(service.id, () => service.spec, call)
-    else await services.create(service.spec, call)
+    const start = () =>
+      this.#current.has(service.name)
+        ? services.update(service.id, () => service.spec, call)
+        : services.create(service.spec, call)
+    await start().catch(async (error: unknown) => {
+      if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
+      // Other new services hold its room. Only a deploy that writes may overlap with them.
+      await this.#record.release.claim()
+      await start()
+    })
     this.#record.takeBack('remove', service.name)
     return 'starts again'
   }

@@ -60,7 +60,7 @@ export function namespaceHandlers(
       )
       return shown(name)
     },
-    'namespaces.check': async (change, { namespace }) => ({ items: checkChange(view(), namespace, change as CheckedChange) }),
+    'namespaces.check': async (change, context) => ({ items: checkChange(view(), context, change as CheckedChange) }),
     'namespaces.remove': async ({ name }, context) => {
       refuseDefault(name, 'removed')
       return await once(context, async () => {

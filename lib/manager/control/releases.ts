@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
+import type { CheckedChange } from '../../contract/namespaces.js'
 import type { releaseVerbs, StackRelease } from '../../contract/releases.js'
 import { clipped } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
@@ -14,6 +15,7 @@ import type { Op } from '../../store/command.js'
 import { servicesOfStack } from '../../store/nouns/release/capture.js'
 import { changedMeanwhile } from '../../store/nouns/release/ops.js'
 import type { View } from '../../store/view.js'
+import { forecastOf } from './end-state.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { lastVerdictOn, verdictOn, verdictOnFound } from './release-verdict.js'
@@ -76,11 +78,21 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
         namesakes: target.uses.filter((use) => (idOf(use) ?? use.id) !== use.id).map(({ kind, name }) => ({ kind, name })),
       }
     },
-    'releases.begin': async ({ stack, ...params }, context) => {
+    'releases.begin': async ({ stack, services, removed, ...params }, context) => {
       const [id, of, { name = '' }] = [idFrom(context.requestId), stackIn(stack, context), context.principal]
       try {
         await once(context, () =>
-          begin({ op: 'release.begin', ...of, ...params, id, by: view().node(name)?.name ?? name }, context),
+          begin(
+            {
+              op: 'release.begin',
+              ...of,
+              ...params,
+              ...forecastOf(view(), of, { services, removed } as CheckedChange),
+              id,
+              by: view().node(name)?.name ?? name,
+            },
+            context,
+          ),
         )
       } catch (error) {
         if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level') return null

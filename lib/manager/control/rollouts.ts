@@ -12,10 +12,10 @@ import type { Op } from '../../store/command.js'
 import { findService } from '../../store/index.js'
 import { within } from '../../store/within.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
+import { refuseEndState } from './end-state.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { presentService } from './present.js'
 import { presentVersions } from './present-rollout.js'
-import { checkChange } from './wall.js'
 import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
@@ -38,14 +38,14 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       return shown(id, context)
     },
     'rollouts.versions': async ({ ref }, context) => ({ items: presentVersions(view(), find(ref, context)) }),
-    'rollouts.plan': async ({ specs: given, missing }, context) => {
+    'rollouts.plan': async ({ specs: given, missing, removed = [] }, context) => {
       const specs: ServiceSpec[] = []
       for (const spec of given) {
         const was = view().serviceByName(spec.name, context.namespace)
         specs.push((await prepareSpec(world, was?.id ?? '', newServiceSpec(spec, was?.spec), context)).spec)
       }
-      // A rehearsal leaves out pre-deploy commands, which count against the quotas.
-      checkChange(view(), context.namespace, { services: specs })
+      const tenant = view().namespace(context.namespace)
+      if (tenant) refuseEndState(view(), tenant, { services: specs, removed })
       const options = { version: view().version, nowMs: store.time.peek(), missing, namespace: context.namespace }
       return { items: await inSlices(rehearse(store.rows(), specs, options), clock, context) }
     },

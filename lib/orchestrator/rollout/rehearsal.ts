@@ -41,7 +41,7 @@ export interface RehearsalOptions {
 
 /**
  * Plans each validated spec on the result of the earlier specs. Yields wherever the caller may pause.
- * @throws {SkeinError} what the real change would be refused with
+ * @throws {SkeinError} what the real change would be refused with, except for quotas
  */
 export function* rehearse(
   rows: Iterable<Row>,
@@ -58,6 +58,9 @@ export function* rehearse(
   }
   return plans
 }
+
+const most = Number.MAX_SAFE_INTEGER
+const unbounded = { tasks: most, services: most, specBytes: most, routes: most, ports: most }
 
 class Stage {
   readonly #tables = new Tables()
@@ -112,7 +115,7 @@ class Stage {
     const write: Op = was
       ? { op: 'service.update', id, spec: ungated }
       : { op: 'service.create', id, spec: ungated, ...inNamespace(this.#namespace) }
-    this.#apply([write, ...newDeploy(tables, id, spec)])
+    this.#applyOverQuota([write, ...newDeploy(tables, id, spec)])
     const log = new StepLog(tables, id)
     const report = yield* this.#playOut(id, log)
     const unplaced = unplacedOf(tables, id, report)
@@ -167,6 +170,16 @@ class Stage {
   *#carryOut(ops: readonly Op[], log: StepLog): Generator<void> {
     yield
     for (const chunk of chunksOf(ops)) yield log.note(this.#apply(chunk))
+  }
+
+  /** The caller has judged the end state of all specs. The steps towards it may exceed the quotas. */
+  #applyOverQuota(ops: readonly Op[]): void {
+    const tables = this.#tables
+    const decided = decide(tables, ops)
+    const tenant = this.#namespace === undefined ? undefined : tables.namespace(this.#namespace)
+    if (tenant) tables.write({ kind: 'namespace', key: tenant.name, record: { ...tenant, quota: unbounded } })
+    this.#apply(decided)
+    if (tenant) tables.write({ kind: 'namespace', key: tenant.name, record: tenant })
   }
 
   #apply(ops: readonly Op[]): readonly Change[] {

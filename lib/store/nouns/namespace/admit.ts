@@ -2,17 +2,16 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import type { Namespace } from '../../../model/namespace.js'
+import { isClaimed, type Overlap } from '../../../model/release.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../../model/service.js'
+import { stackLabel } from '../../../model/stack-label.js'
 import { resourcesIn } from '../../../model/task-defaults.js'
 import { closed, groupsOfSpec, objectionsToSpec, refuseObjections, ungranted } from '../../../model/wall.js'
 import type { View } from '../../view.js'
-import { type Demand, demandIn, demandNames, demandOf } from './demand.js'
+import { type Demand, demandIn, demandNames, demandOf, demandOfService, nothing } from './demand.js'
 import { refuseOthersGrants } from './grants.js'
 import { findNamespace } from './queries.js'
-import { amountText, inUnit, quotaOf, refuseOverQuota } from './quotas.js'
-
-/** Rollouts and the leader's rollbacks may take a namespace this far over its quota. */
-const surgeFactor = 2
+import { amountText, inUnit, quotaOf, refuseOverQuota, surgeFactor } from './quotas.js'
 
 /**
  * The leader's part: judges the settings, notes the groups that they need, and adds the namespace's defaults.
@@ -30,13 +29,16 @@ export interface ServiceWrite {
   readonly resolved: ResolvedServiceSpec
   /** The leader restores a version after a failed rollout. */
   readonly isRescue: boolean
+  /** The time of the command. Without it, no deploy counts as under way. */
+  readonly atMs?: number
 }
 
 /**
  * The part of apply, because the namespace or its use may have changed since the leader decided.
  * @throws {SkeinError} ERR_SKEIN_NOT_ALLOWED, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PORT_IN_USE
  */
-export function admitService(view: View, { id, spec, resolved, isRescue }: ServiceWrite): void {
+export function admitService(view: View, write: ServiceWrite): void {
+  const { id, spec, resolved, isRescue } = write
   const { namespace } = resolved.task
   if (namespace === undefined) {
     refuseOthersGrants(view, resolved)
@@ -48,7 +50,7 @@ export function admitService(view: View, { id, spec, resolved, isRescue }: Servi
   refuseObjections(namespace, subject, [...closed(tenant, guarded), ...ungranted(tenant, resolved)])
   const more = growthOf(view, tenant, id, spec, resolved)
   if (demandNames.every((name) => more[name] <= 0)) return
-  if (!isRescue) refuseGrowth(view, namespace, subject, demandIn(view, namespace), more)
+  if (!isRescue) refuseGrowth(view, tenant, write, more)
   refuseSurge(view, namespace, subject, demandIn(view, namespace, isRescue ? 'desired' : 'unfinished'), more)
 }
 
@@ -61,25 +63,46 @@ export function growthOf(
   resolved: ResolvedServiceSpec,
 ): Demand {
   const was = id === undefined ? undefined : view.service(id)
-  const before = was && demandOf(view, tenant, was.spec, view.spec(was.id, was.specVersion) as ResolvedServiceSpec)
+  const before = was && demandOfService(view, tenant, was)
   const more = { ...demandOf(view, tenant, spec, resolved) }
   for (const name of demandNames) more[name] -= before?.[name] ?? 0
   return more
 }
 
-/** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA */
-export function refuseGrowth(view: View, namespace: string, subject: string, used: Demand, more: Demand): void {
-  for (const name of demandNames)
-    refuseOverQuota(view, namespace, name, { subject, used: inUnit(name, used[name]), more: inUnit(name, more[name]) })
+/** A write of a deploy is judged by the deploy's end state. Any other write is judged by the true use. */
+function refuseGrowth(view: View, tenant: Namespace, write: ServiceWrite, more: Demand): void {
+  const used = demandIn(view, tenant.name)
+  const overlap = overlapFor(view, tenant, write)
+  const freed = { ...nothing }
+  for (const { id, keeps } of overlap?.leaving ?? []) {
+    const service = view.service(id)
+    const held = service && demandOfService(view, tenant, service)
+    for (const name of demandNames)
+      freed[name] += Math.max(0, (held?.[name] ?? 0) + (id === write.id ? more[name] : 0) - (keeps[name] ?? 0))
+  }
+  for (const name of demandNames) {
+    const end = used[name] + more[name] - freed[name]
+    if (end <= (overlap?.before[name] ?? 0) || inUnit(name, end) <= (quotaOf(view, tenant.name, name) ?? 0)) continue
+    const growth = { subject: `service ${write.spec.name}`, used: inUnit(name, used[name]), more: inUnit(name, more[name]) }
+    refuseOverQuota(view, tenant.name, name, growth)
+  }
 }
 
-/** Without this bound, a tenant could keep any amount by pausing rollouts from large versions to small versions. */
-function refuseSurge(view: View, namespace: string, subject: string, held: Demand, growth: Demand): void {
+/** The overlap ends with the deploy's claim, so an abandoned deploy lets nothing more in. */
+function overlapFor(view: View, tenant: Namespace, { spec, atMs }: ServiceWrite): Overlap | undefined {
+  const stack = spec.labels?.[stackLabel]
+  if (stack === undefined || atMs === undefined) return undefined
+  const newest = view.releasesOf({ stack, namespace: tenant.name }).at(-1)
+  return newest && isClaimed(newest, atMs) ? newest.overlap : undefined
+}
+
+/** Without this bound, a tenant could keep any amount by pausing rollouts from large versions to small versions, or by abandoning deploys. */
+export function refuseSurge(view: View, namespace: string, subject: string, held: Demand, growth: Demand): void {
   for (const quota of demandNames) {
     const [limit, used, more] = [quotaOf(view, namespace, quota), inUnit(quota, held[quota]), inUnit(quota, growth[quota])]
     if (limit === undefined || more <= 0 || inUnit(quota, held[quota] + growth[quota]) <= surgeFactor * limit) continue
     const [has, adds, most] = [used, more, limit].map((amount) => amountText(quota, amount))
-    const words = `${subject}: with its unfinished rollouts, namespace ${namespace} uses ${has} and would need ${adds} more, over twice its quota ${quota} of ${most}; finish them, use less, or ask the cluster's admin`
+    const words = `${subject}: with its unfinished rollouts, namespace ${namespace} uses ${has} and would need ${adds} more, over twice its quota ${quota} of ${most}; finish them, remove the services that a deploy has left behind, or ask the cluster's admin`
     throw new SkeinError('ERR_SKEIN_OVER_QUOTA', words, { namespace, quota, limit, used, more, subject })
   }
 }

@@ -10,7 +10,7 @@ import { resourcesIn } from '../../../model/task-defaults.js'
 import type { View } from '../../view.js'
 import { sharesOf } from '../task/census.js'
 
-const nothing = {
+export const nothing = {
   services: 0,
   tasks: 0,
   cpus: 0,
@@ -46,6 +46,10 @@ export function versionsInUse(view: View, service: Service): readonly ResolvedSe
   const versions = new Set([specVersion, lastGood(kept)?.specVersion ?? specVersion])
   for (const share of sharesOf(view.census(id))) if (share.holding > 0) versions.add(share.specVersion)
   return [...versions].sort((a, b) => b - a).flatMap((version) => view.spec(id, version) ?? [])
+}
+
+export function demandOfService(view: View, settings: NamespaceSettings, service: Service): Demand {
+  return demandOf(view, settings, service.spec, currentOf(view, service))
 }
 
 function currentOf(view: View, { id, specVersion }: Service): ResolvedServiceSpec {

@@ -5,7 +5,8 @@ import { coversHost, coversPort, hostOverlap, type PortRange, portRanges } from 
 import { defaultNamespace, type Namespace } from '../../../model/namespace.js'
 import { claimsOfTask } from '../../../model/port.js'
 import { ingressClaims } from '../../../model/resolve-ports.js'
-import type { ResolvedServiceSpec } from '../../../model/service.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../../model/service.js'
+import { type Objection, portIndexes } from '../../../model/wall.js'
 import type { View } from '../../view.js'
 import { versionsInUse } from './demand.js'
 
@@ -18,11 +19,32 @@ export function grantedPorts(view: Pick<View, 'namespaces'>): readonly PortRange
 export function refuseOthersGrants(view: View, spec: ResolvedServiceSpec): void {
   if (spec.ports === undefined) return
   for (const namespace of view.namespaces()) {
-    const address = grantUsedBy(namespace, spec)
+    const [address] = grantsUsedBy(namespace, spec)
     if (address === undefined) continue
     const words = `service ${spec.name}: ${address} is given to a namespace (skein namespace ls); choose another, or the cluster's admin takes it back`
     throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address })
   }
+}
+
+/** What `refuseOthersGrants` would refuse, with its place in the spec. Only a caller that sees all namespaces learns the holder. */
+export function objectionsOfOthers(
+  view: View,
+  { spec, resolved }: { readonly spec: ServiceSpec; readonly resolved: ResolvedServiceSpec },
+  { seesAll }: { readonly seesAll: boolean },
+): readonly Objection[] {
+  const indexes = portIndexes(spec)
+  const pathOf = (address: string): string => {
+    const route = resolved.routes?.findIndex(({ host }) => host === address) ?? -1
+    const at = indexes[resolved.ports?.findIndex(({ published }) => String(published) === address) ?? -1]
+    return route >= 0 ? `routes[${route}]` : at === undefined ? 'ports' : `ports[${at}]`
+  }
+  return [...view.namespaces()].flatMap((namespace) => {
+    const holder = seesAll ? `namespace ${namespace.name}` : 'a namespace'
+    return grantsUsedBy(namespace, resolved).map((address) => ({
+      path: pathOf(address),
+      why: `${address} is given to ${holder}; choose another, or the cluster's admin takes it back`,
+    }))
+  })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE if another namespace has one of the hosts or ports, or `default` uses one */
@@ -47,19 +69,17 @@ export function refuseTakenGrants(view: View, wanted: Namespace): void {
   }
   for (const service of view.servicesIn(defaultNamespace))
     for (const spec of versionsInUse(view, service)) {
-      const address = grantUsedBy(wanted, spec)
+      const [address] = grantsUsedBy(wanted, spec)
       if (address !== undefined) throw taken(address, `is used by service ${spec.name} of default`)
     }
 }
 
 /** A wider route, such as one for any host, is no conflict: it goes on to serve the names that the namespace has no route for. */
-function grantUsedBy({ hosts, ports }: Namespace, spec: ResolvedServiceSpec): string | undefined {
-  const host = hosts && spec.routes?.find((route) => coversHost(hosts, route.host))?.host
-  if (host !== undefined || ports === undefined) return host
+function grantsUsedBy({ hosts, ports }: Namespace, spec: ResolvedServiceSpec): readonly string[] {
+  const names = hosts && spec.routes?.flatMap(({ host }) => (host !== undefined && coversHost(hosts, host) ? host : []))
   const ranges = portRanges(ports)
-  return portsOf(spec)
-    .find((port) => coversPort(ranges, port))
-    ?.toString()
+  const numbers = ports && portsOf(spec).filter((port) => coversPort(ranges, port))
+  return [...new Set([...(names ?? []), ...(numbers ?? []).map(String)])]
 }
 
 /** The fixed ports of the nodes that a service takes. */

@@ -13,7 +13,7 @@ import { revokeKey } from '../access-key/ops.js'
 import { forgetBlobsIn } from '../blob/ops.js'
 import { forgetReleasesIn } from '../release/ops.js'
 import { changeSettings } from './change.js'
-import { contentsOf, findNamespace } from './queries.js'
+import { contentsOf, findNamespace, stillStopping } from './queries.js'
 
 /** The most objects of one sort that an error lists. */
 const namedMax = 5
@@ -78,6 +78,10 @@ function refuseContents(view: View, name: string): void {
     const more = names.length > namedMax ? ` and ${names.length - namedMax} more` : ''
     return `${sort}: ${names.slice(0, namedMax).join(', ')}${more}`
   })
-  const words = `namespace ${name} is not empty (${lists.join('; ')}); its deployers or the cluster's admin can remove those`
+  const remove = "its deployers or the cluster's admin can remove"
+  const wait = 'wait until the tasks have stopped; if their node is down, bring it back or give it up with skein node rm --force'
+  const isStopping = held.some(([sort]) => sort === stillStopping)
+  const remedy = !isStopping ? `${remove} those` : held.length === 1 ? wait : `${wait}; ${remove} the rest`
+  const words = `namespace ${name} is not empty (${lists.join('; ')}); ${remedy}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty' })
 }

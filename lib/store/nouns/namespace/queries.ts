@@ -6,6 +6,7 @@ import { plainName } from '../../../model/machine.js'
 import { defaultNamespace, type InNamespace, type Namespace, namespacesLevel, type Sight } from '../../../model/namespace.js'
 import { defaultNetwork } from '../../../model/network.js'
 import type { Scoped } from '../../../model/scope.js'
+import { isTerminal } from '../../../model/task.js'
 import { unscopedData } from '../../../model/volume.js'
 import type { Need } from '../../operation.js'
 import type { View } from '../../view.js'
@@ -42,12 +43,14 @@ export function needOfNamespace({ namespace }: InNamespace): Need | undefined {
   return namespace === undefined ? undefined : { what: `namespace ${namespace}`, level: namespacesLevel }
 }
 
+export const stillStopping = 'removed services whose tasks still stop'
+
 /** The names of what keeps a namespace from being removed, by sort. Each noun that belongs to namespaces has a line. */
 export function contentsOf(view: View, namespace: string): Readonly<Record<string, readonly string[]>> {
   const names = (records: Iterable<{ readonly name: string }>) => Array.from(records, ({ name }) => name)
   return {
     services: Array.from(view.servicesIn(namespace), ({ spec }) => spec.name),
-    'removed services whose tasks still stop': [...view.servicesOfTasksIn(namespace)].filter((id) => !view.service(id)),
+    [stillStopping]: [...view.servicesOfTasksIn(namespace)].flatMap((id) => (view.service(id) ? [] : remainsOf(view, id))),
     secrets: names(view.secretsIn(namespace)),
     configs: names(view.configsIn(namespace)),
     images: names([...view.imageTagsIn(namespace)].filter(({ isBuilt }) => !isBuilt)),
@@ -63,4 +66,13 @@ export function contentsOf(view: View, namespace: string): Readonly<Record<strin
     'locks and duties': [...new Set(names(view.leases.claimsIn(namespace)))],
     'state machines': names(view.machines.allIn(namespace)).map(plainName),
   }
+}
+
+/** A removed service, with a node that it waits for. A node that is down comes first. */
+function remainsOf(view: View, id: string): string {
+  const tasks = [...view.tasksOfService(id)]
+  const name = (tasks[0] && view.spec(id, tasks[0].specVersion)?.name) ?? id
+  const nodes = tasks.flatMap(({ node, observed }) => (node === undefined || isTerminal(observed) ? [] : (view.node(node) ?? [])))
+  const node = nodes.find(({ state }) => state === 'down') ?? nodes[0]
+  return node === undefined ? name : `${name} on ${node.name}${node.state === 'down' ? ' which is down' : ''}`
 }

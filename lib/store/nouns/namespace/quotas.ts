@@ -16,6 +16,9 @@ interface QuotaRow {
   readonly used?: (view: View, namespace: string) => number
 }
 
+/** Rollouts, the leader's rollbacks and deploys that are under way may take a namespace this far over its quota. */
+export const surgeFactor = 2
+
 const mebibyte = 1024 * 1024
 
 const demanded = (name: keyof Demand) => (view: View, namespace: string) => inUnit(name, demandIn(view, namespace)[name])

@@ -5,7 +5,7 @@ import { secretsOfRoutes } from '../../../model/http-route.js'
 import { namespaceOf } from '../../../model/namespace.js'
 import { isOneOff } from '../../../model/one-off.js'
 import type { Release, ReleaseChange, ReleasedService, UsedDefinition } from '../../../model/release.js'
-import type { Service } from '../../../model/service.js'
+import type { Service, ServiceSpec } from '../../../model/service.js'
 import { stackLabel } from '../../../model/stack-label.js'
 import { encode } from '../../../wire/codec.js'
 import type { Draft } from '../../draft.js'
@@ -25,8 +25,7 @@ export function captured(draft: Draft, release: Release): Release {
   const created: ReleaseChange[] = []
   const services = servicesOfStack(tables, release).map((service): ReleasedService => {
     const { spec, specVersion } = attemptedIn(release, service)
-    const encoded = encode(spec)
-    const digest = createHash('sha256').update(encoded).digest('base64url').slice(0, 22)
+    const { digest, sizeBytes } = measured(spec)
     if (tables.releasedSpec(release, digest) === undefined)
       draft.write({ kind: 'releasedSpec', key: releasedSpecKey(release, digest), record: spec })
     for (const { kind, record } of definitionsOf(tables, service, specVersion)) {
@@ -34,10 +33,15 @@ export function captured(draft: Draft, release: Release): Release {
       uses.set(record.id, { kind, name: record.name, id: record.id })
       if (record.createdAtMs >= release.startedAtMs) created.push({ kind, action: 'create', name: record.name })
     }
-    return { name: spec.name, id: service.id, specVersion, digest, sizeBytes: encoded.length }
+    return { name: spec.name, id: service.id, specVersion, digest, sizeBytes }
   })
   const changes = [...created, ...changesOfServices(release, services)]
   return { ...release, services, uses: [...uses.values()], changes }
+}
+
+export function measured(spec: ServiceSpec): Pick<ReleasedService, 'digest' | 'sizeBytes'> {
+  const encoded = encode(spec)
+  return { digest: createHash('sha256').update(encoded).digest('base64url').slice(0, 22), sizeBytes: encoded.length }
 }
 
 /** An update may have failed and been rolled back while the deploy still wrote other services. */

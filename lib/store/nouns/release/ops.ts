@@ -3,11 +3,11 @@
 import { SkeinError } from '../../../base/errors.js'
 import { defaultNamespace, inNamespace } from '../../../model/namespace.js'
 import { lastSuccess, type Release, releaseOutcomes, releaseStages, releasesKept } from '../../../model/release.js'
-import { array, natural, object, oneOf, optional, string } from '../../../wire/decode.js'
+import { array, natural, number, object, oneOf, optional, record, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
-import { quotaOf, refuseOverQuota } from '../namespace/quotas.js'
+import { quotaOf, refuseOverQuota, surgeFactor } from '../namespace/quotas.js'
 import { captured, writeReleases } from './capture.js'
 import { releaseBytesIn } from './queries.js'
 
@@ -29,9 +29,12 @@ export const releaseOps = {
         rollbackTo: optional(natural),
         /** The leader's verdict on what the new release replaces. */
         replaced: verdict,
+        overlap: optional(object({ before: record(number), leaving: array(object({ id: string, keeps: record(number) })) })),
+        /** About what the release will add to the history once its services are written. */
+        comingBytes: optional(natural),
       },
     },
-    (draft, { since, replaced, rollbackTo, namespace, ...given }) => {
+    (draft, { since, replaced, rollbackTo, namespace, overlap, comingBytes = 0, ...given }) => {
       const { tables, atMs, version } = draft
       checkNamespace(tables, namespace)
       const head = { ...given, ...inNamespace(namespace), startedAtMs: atMs, stageAtMs: atMs, version }
@@ -41,17 +44,23 @@ export const releaseOps = {
       if (newest !== undefined && newest.version > since) throw changedMeanwhile(newest, since)
       const found: Release = { ...captured(draft, { ...blank, stage: 'writing', outcome: 'under-way' }), changes: [] }
       const closed: readonly Release[] = newest
-        ? [...was.slice(0, -1), { ...stoppedWriting(draft, newest), ...replaced }]
+        ? [...was.slice(0, -1), { ...withoutOverlap(stoppedWriting(draft, newest)), ...replaced }]
         : found.services.length > 0
           ? [{ ...found, id: '', by: '', stage: 'written', ...replaced }]
           : []
-      const next = { ...found, number: (closed.at(-1)?.number ?? 0) + 1, ...(rollbackTo !== undefined && { rollbackTo }) }
+      const next = {
+        ...found,
+        number: (closed.at(-1)?.number ?? 0) + 1,
+        ...(rollbackTo !== undefined && { rollbackTo }),
+        ...(overlap && { overlap }),
+      }
       const all = [...closed, next]
       const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
-      writeWithinQuota(draft, head, was, all.filter(isKept))
+      const { used, more } = writeMakingRoom(draft, head, was, all.filter(isKept), comingBytes)
+      refuseOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${given.stack}`, used, more })
     },
   ),
-  /** The deploy's own report. An overtaken deploy may still say how it ended, but may not write again. */
+  /** The deploy's own report. An overtaken deploy may still say how it ended, but may not write again. No quota refuses it. */
   'release.report': operation(
     { level: 5, fields: { ...ofStack, id: string, stage: oneOf(...releaseStages), verdict: optional(verdict) } },
     (draft, { id, stage, verdict, ...of }) => {
@@ -62,7 +71,16 @@ export const releaseOps = {
       const isMoved = own === newest && (stage === 'writing' || own.stage === 'writing')
       const moved = isMoved && { stage, stageAtMs: draft.atMs, version: draft.version }
       const now = { ...(stage === 'writing' ? own : stoppedWriting(draft, own)), ...moved, ...verdict }
-      writeWithinQuota(draft, of, was, was.with(was.indexOf(own), now))
+      const { used, more } = writeMakingRoom(draft, of, was, was.with(was.indexOf(own), now), 0)
+      const limit = quotaOf(draft.tables, of.namespace, 'releaseBytes')
+      if (limit === undefined || more <= 0 || used + more <= surgeFactor * limit) return
+      // Far more was written than the deploy announced. The history stays bounded, and this release cannot be restored.
+      const kept = draft.tables.releasesOf(of)
+      writeReleases(
+        draft,
+        kept,
+        kept.map((each) => (each.id === id ? { ...each, services: [], uses: [], changes: [] } : each)),
+      )
     },
   ),
   'release.forget': operation({ level: 5, fields: ofStack }, (draft, of) => {
@@ -86,31 +104,35 @@ function isIndispensable(release: Release, all: readonly Release[]): boolean {
   return release === newest || release.number === newest?.rollbackTo || release === lastSuccess(all.slice(0, -1))
 }
 
-/** At its quota a namespace loses its oldest releases. A deploy is refused only if none can be spared. */
-function writeWithinQuota(
+/** At its quota a namespace loses its oldest releases. Returns the use before, and the growth with `comingBytes`. */
+function writeMakingRoom(
   draft: Draft,
   of: Pick<Release, 'namespace' | 'stack'>,
   was: readonly Release[],
   now: readonly Release[],
-): void {
+  comingBytes: number,
+): { readonly used: number; readonly more: number } {
   const { tables } = draft
   const { namespace = defaultNamespace } = of
   const limit = quotaOf(tables, namespace, 'releaseBytes')
   const used = limit === undefined ? 0 : releaseBytesIn(tables, namespace)
   writeReleases(draft, was, now)
-  if (limit === undefined) return
+  if (limit === undefined) return { used, more: 0 }
   for (const oldest of [...tables.releasesIn(namespace)].sort((a, b) => a.version - b.version)) {
     const all = tables.releasesOf(oldest)
     if (isIndispensable(oldest, all)) continue
-    if (releaseBytesIn(tables, namespace) <= limit) return
+    if (releaseBytesIn(tables, namespace) + comingBytes <= limit) break
     writeReleases(
       draft,
       all,
       all.filter((each) => each !== oldest),
     )
   }
-  const more = releaseBytesIn(tables, namespace) - used
-  refuseOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${of.stack}`, used, more })
+  return { used, more: releaseBytesIn(tables, namespace) + comingBytes - used }
+}
+
+function withoutOverlap({ overlap: _, ...release }: Release): Release {
+  return release
 }
 
 function stoppedWriting(draft: Draft, release: Release): Release {

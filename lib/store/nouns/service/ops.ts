@@ -107,7 +107,7 @@ export const serviceOps = {
     (draft, op) => {
       const { id, spec, resolved: packed, was: version, isNewSpec, rollback } = op
       const wanted = unpackSpec(packed, spec)
-      admitService(draft.tables, { id, spec, resolved: wanted, isRescue: rollback?.failure !== undefined })
+      admitService(draft.tables, { id, spec, resolved: wanted, isRescue: rollback?.failure !== undefined, atMs: draft.atMs })
       const resolved = claimPorts(draft.tables, id, wanted)
       refuseMissing(draft, resolved)
       useBlobs(draft, blobsOfTask(resolved.task), resolved.task.namespace)

@@ -1,0 +1,88 @@
+/** Judges a change of several objects by the state that it leaves behind. Pure. */
+
+import type { CheckedChange } from '../../contract/namespaces.js'
+import { type Namespace, namespaceOf } from '../../model/namespace.js'
+import type { QuotaName } from '../../model/quota.js'
+import type { Overlap, Release } from '../../model/release.js'
+import { resolveServiceSpec } from '../../model/resolve-service.js'
+import { sealingBytesMax } from '../../model/secret.js'
+import { growthOf, refuseSurge } from '../../store/nouns/namespace/admit.js'
+import { demandIn, demandNames, demandOf, demandOfService, nothing } from '../../store/nouns/namespace/demand.js'
+import { inUnit, quotaOf, quotas, refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
+import { measured, servicesOfStack } from '../../store/nouns/release/capture.js'
+import { entryBytes } from '../../store/nouns/release/queries.js'
+import type { View } from '../../store/view.js'
+
+/** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA with the present use, and what the whole change adds */
+export function refuseEndState(view: View, tenant: Namespace, change: CheckedChange): void {
+  const { services = [], removed = [], networks = [], secrets = [], configs = [] } = change
+  const additions = [
+    ['network', 'networks', networks.map(({ name }) => ({ name, more: 1 }))],
+    ['secret', 'secrets', secrets.map(({ name }) => ({ name, more: 1 }))],
+    ['config', 'configs', configs.map(({ name }) => ({ name, more: 1 }))],
+    ['secret', 'secretBytes', secrets.map(({ name, sizeBytes }) => ({ name, more: sizeBytes + sealingBytesMax }))],
+    ['config', 'configBytes', configs.map(({ name, sizeBytes }) => ({ name, more: sizeBytes }))],
+  ] as const
+  for (const [kind, quota, items] of additions) refuseSum(view, tenant.name, kind, quota, items)
+  const written = services.map((given) => {
+    const { spec, resolved } = resolveServiceSpec(given)
+    return { name: spec.name, growth: growthOf(view, tenant, view.serviceByName(spec.name, tenant.name)?.id, spec, resolved) }
+  })
+  const gone = [...new Set(removed)].flatMap((name) => view.serviceByName(name, tenant.name) ?? [])
+  const freed = gone.map((service) => ({ name: service.spec.name, held: demandOfService(view, tenant, service) }))
+  const peak = { ...nothing }
+  for (const quota of demandNames) {
+    const items = [
+      ...freed.map(({ name, held }) => ({ name, more: -held[quota] })),
+      ...written.map(({ name, growth }) => ({ name, more: growth[quota] })),
+    ]
+    refuseSum(view, tenant.name, 'service', quota, items, (amount) => inUnit(quota, amount))
+    for (const { more } of items) peak[quota] += Math.max(0, more)
+  }
+  const last = written.findLast(({ growth }) => demandNames.some((quota) => growth[quota] > 0))
+  if (last) refuseSurge(view, tenant.name, `service ${last.name}`, demandIn(view, tenant.name, 'unfinished'), peak)
+}
+
+/** The refusal names the first item that does not fit after everything is given back. */
+function refuseSum(
+  view: View,
+  namespace: string,
+  kind: string,
+  quota: QuotaName,
+  items: readonly { readonly name: string; readonly more: number }[],
+  toUnit = (amount: number) => amount,
+): void {
+  const limit = quotaOf(view, namespace, quota)
+  if (limit === undefined || items.length === 0) return
+  const used = quotas[quota].used?.(view, namespace) ?? 0
+  let sum = 0
+  let first: string | undefined
+  for (const { name, more } of [...items.filter(({ more }) => more < 0), ...items.filter(({ more }) => more > 0)]) {
+    sum += more
+    if (more > 0 && used + toUnit(sum) > limit + 1e-9) first ??= name
+  }
+  refuseOverQuota(view, namespace, quota, { subject: `${kind} ${first}`, used, more: toUnit(sum) })
+}
+
+/** What a release that begins will give back, and what it will add to the history. Nothing in `default`. */
+export function forecastOf(
+  view: View,
+  of: Pick<Release, 'namespace' | 'stack'>,
+  { services = [], removed = [] }: CheckedChange,
+): { readonly overlap?: Overlap; readonly comingBytes?: number } {
+  const tenant = view.namespace(namespaceOf(of))
+  if (tenant === undefined) return {}
+  const ends = new Map(removed.map((name) => [name, nothing]))
+  let comingBytes = removed.length * entryBytes
+  for (const given of services) {
+    const { spec, resolved } = resolveServiceSpec(given)
+    ends.set(spec.name, demandOf(view, tenant, spec, resolved))
+    const { digest, sizeBytes } = measured(spec)
+    comingBytes += 2 * entryBytes + (view.releasedSpec(of, digest) === undefined ? sizeBytes : 0)
+  }
+  const leaving = servicesOfStack(view, of).flatMap((service) => {
+    const [held, keeps] = [demandOfService(view, tenant, service), ends.get(service.spec.name)]
+    return keeps && demandNames.some((quota) => keeps[quota] < held[quota]) ? { id: service.id, keeps } : []
+  })
+  return { comingBytes, ...(leaving.length > 0 && { overlap: { before: demandIn(view, tenant.name), leaving } }) }
+}
