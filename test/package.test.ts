@@ -53,7 +53,8 @@ t.test('the package includes the files that its README and docs link to', async 
 })
 
 t.test('no module is bundled twice', async (t) => {
-  const files = readdirSync(published).filter((file) => file.endsWith('.js'))
+  // The mover is a program of its own, and runs in a container.
+  const files = readdirSync(published).filter((file) => file.endsWith('.js') && file !== 'skein-mover.js')
   const places = new Map<string, Set<string>>()
   for (const file of files) {
     for (const [, module] of readFileSync(join(published, file), 'utf8').matchAll(/^\/\/ (lib\/\S+\.ts)$/gm))

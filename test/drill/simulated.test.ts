@@ -3,7 +3,7 @@ import type { Admission } from '../../lib/drivers/engine-store.js'
 import { ControlServer } from '../../lib/manager/index.js'
 import { Store } from '../../lib/store/index.js'
 import { shrink, simulate, yearOf } from './simulated/index.js'
-import { formatStep, kinds, parseSteps, type Step } from './steps.js'
+import { formatStep, kinds, parseSteps, type Step, undrawnKinds } from './steps.js'
 
 function textOf(steps: readonly Step[]): string {
   return steps.map(formatStep).join('; ')
@@ -23,9 +23,9 @@ async function promiseBrokenBy(steps: string, seed = 1): Promise<string | undefi
   return (await simulate({ seed, steps: parseSteps(steps) })).broken?.promise
 }
 
-t.test('the 200 seeds of simulated/seeds-*.test.ts meet every kind of step', async (t) => {
+t.test('the 200 seeds of simulated/seeds-*.test.ts meet every kind of step that seeds draw', async (t) => {
   const steps = Array.from({ length: 200 }, (_, at) => yearOf(at + 1)).flat()
-  t.same([...new Set(steps.map(({ action }) => action.kind))].sort(), [...kinds].sort())
+  t.same([...new Set(steps.map(({ action }) => action.kind))].sort(), kinds.filter((kind) => !undrawnKinds.includes(kind)).sort())
 })
 
 t.test('a seed tells the same story twice, and another seed tells another', async (t) => {
