@@ -22,11 +22,13 @@ export function seal(key: Uint8Array, purpose: string, plain: Uint8Array): Uint8
 
 /** @throws {SkeinError} ERR_SKEIN_CORRUPT: damaged, sealed for something else, or with another key */
 export function unseal(key: Uint8Array, purpose: string, sealed: Uint8Array): Uint8Array {
-  const whole = Buffer.from(sealed)
   try {
-    const decipher = createDecipheriv(algorithm, key, whole.subarray(0, nonceBytes)).setAAD(Buffer.from(purpose))
-    decipher.setAuthTag(whole.subarray(whole.length - tagBytes))
-    return Buffer.concat([decipher.update(whole.subarray(nonceBytes, whole.length - tagBytes)), decipher.final()])
+    const decipher = createDecipheriv(algorithm, key, sealed.subarray(0, nonceBytes)).setAAD(Buffer.from(purpose))
+    decipher.setAuthTag(sealed.subarray(sealed.length - tagBytes))
+    const plain = decipher.update(sealed.subarray(nonceBytes, sealed.length - tagBytes))
+    // GCM holds no bytes back, so this only verifies the tag.
+    decipher.final()
+    return plain
   } catch (cause) {
     throw new SkeinError(
       'ERR_SKEIN_CORRUPT',

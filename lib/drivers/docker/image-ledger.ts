@@ -36,7 +36,8 @@ export class ImageLedger {
     const known = was === undefined ? [] : namesOf(was)
     // containerd's store derives `NAME@ID` from a tag, and drops it with the tag.
     const others = namesOf(image).filter((each) => !isMark(each) && !known.includes(each) && !each.endsWith(`@${image.Id}`))
-    for (const added of [name, ...others]) await tagImage(engine, image.Id, markOf(this.#cluster(), image.Id, added), signal)
+    const marks = new Set([name, ...others].map((added) => markOf(this.#cluster(), image.Id, added)))
+    for (const mark of marks) await tagImage(engine, image.Id, mark, signal)
     return result
   }
 

@@ -68,16 +68,11 @@ export async function unpackImage(
 }
 
 async function spool(content: AsyncIterable<Buffer>, path: string): Promise<SavedBlob> {
-  const rest = content[Symbol.asyncIterator]()
-  let head = Buffer.alloc(0)
-  while (head.length < 2) {
-    const { done, value } = await rest.next()
-    if (done) break
-    head = Buffer.concat([head, value])
-  }
+  const rest = gathered(content)
+  const { value: head = Buffer.alloc(0) } = await rest.next()
   async function* whole(): AsyncGenerator<Buffer> {
     yield head
-    yield* { [Symbol.asyncIterator]: () => rest }
+    yield* rest
   }
   const hash = createHash('sha256')
   async function* hashed(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
@@ -86,10 +81,24 @@ async function spool(content: AsyncIterable<Buffer>, path: string): Promise<Save
       yield chunk
     }
   }
-  const file = createWriteStream(path, { mode: 0o600, highWaterMark: bufferBytes })
-  if (head[0] === 0x1f && head[1] === 0x8b) await pipeline(whole, createGunzip({ chunkSize: bufferBytes / 4 }), hashed, file)
+  const file = createWriteStream(path, { mode: 0o600, highWaterMark: 2 * bufferBytes })
+  if (head[0] === 0x1f && head[1] === 0x8b) await pipeline(whole, createGunzip({ chunkSize: bufferBytes }), hashed, file)
   else await pipeline(whole, hashed, file)
   return { digest: `sha256:${hash.digest('hex')}`, sizeBytes: file.bytesWritten, path }
+}
+
+/** An engine writes 32 KiB at a time, and each chunk costs a trip to the thread pool for unpacking and another for writing. */
+async function* gathered(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, undefined> {
+  const held: Buffer[] = []
+  let heldBytes = 0
+  for await (const chunk of chunks) {
+    held.push(chunk)
+    heldBytes += chunk.length
+    if (heldBytes < bufferBytes) continue
+    yield Buffer.concat(held.splice(0))
+    heldBytes = 0
+  }
+  if (heldBytes > 0) yield Buffer.concat(held)
 }
 
 function unusable(why: string): SkeinError {

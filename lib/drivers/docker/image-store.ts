@@ -15,13 +15,13 @@ import type { Engine } from './engine.js'
 import { ImageLedger } from './image-ledger.js'
 import { loadImage } from './image-load.js'
 import { accessOf, askRegistry, checkLogin, findImage, isInsecure } from './image-lookup.js'
-import { variantName } from './image-marks.js'
+import { noteOf, variantName } from './image-marks.js'
 import { fitOf, variantConfig, variantFor } from './image-platform.js'
 import { pull } from './image-pull.js'
 import { failureOf, hasContainerdStore, inspectImage, tagImage } from './image-requests.js'
 import { inspectData } from './inspect-data.js'
 import { listSlotVolumes } from './slot-volumes.js'
-import { lendImage, lendTag, pinForTenant } from './tenant-images.js'
+import { lendImage, pinForTenant } from './tenant-images.js'
 import { listVolumes, removeVolume } from './volume-mounts.js'
 
 export interface ReadyImage {
@@ -188,7 +188,7 @@ export class DockerStore implements EngineStore {
       const job = { engine, blobs, task, digest: pin.stored, name, progress, signal }
       await this.#ledger.bring(engine, name, untilCreatedMs, signal, () => loadImage(job))
       const info = await engine.read<Dockerode.ImageInspectInfo>(`/images/${name}/json`, { signal })
-      await lendTag({ engine, cluster }, info.Id, name, signal)
+      await tagImage(engine, info.Id, noteOf(cluster, 'lent', info.Id, name), signal)
       return { name, info }
     }
     const turn = (this.#loads.get(name) ?? Promise.resolve()).then(load, load)
