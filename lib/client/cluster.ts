@@ -55,6 +55,7 @@ export function clusterOver(
     ...payloadsOver(calls),
     ...imagesOver(calls),
     blobs: blobsOver(calls),
+    checkBlobs: (o) => call('blobs.check', {}, o),
     kv: kvOver(caller, clock, warnings, processLease, logger),
     ...topicsOver(caller, clock),
     ...historiesOver(caller, clock),

@@ -4,6 +4,7 @@ import { type Clock, timerMaxMs } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 import { settlesWithin } from '../base/pause.js'
+import type { BlobReport } from '../contract/blobs.js'
 import { type Call, deadlineMsMax } from '../contract/call.js'
 import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
@@ -17,6 +18,7 @@ export interface PlainCalls
   extends Omit<Cluster, keyof Coordination | 'services' | 'stacks' | 'waitFor' | 'doctor' | 'level' | 'namespace'> {
   readonly services: Omit<Services, 'wait' | 'run' | 'addresses'>
   readonly releases: ReleaseCalls
+  checkBlobs(o: Call): Promise<BlobReport>
   /** The same reads over every namespace that the caller reaches. */
   readonly everywhere: Pick<PlainCalls, 'services' | 'tasks'>
 }

@@ -5,7 +5,7 @@ import { blobDigestForm, blobDigestWords, type ImageFacts } from '../model/blob.
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { Offer } from './peers/bulk.js'
-import { bytes, count, shortText } from './schemas.js'
+import { bytes, count, nothing, shortText } from './schemas.js'
 
 export interface TransferOptions {
   /** Stops the transfer. A repeat goes on where it stopped. */
@@ -50,6 +50,9 @@ export interface BlobLocation {
   readonly image?: ImageFacts | undefined
 }
 
+/** What needs the blobs that lack copies. Each list is cut off after a few. @internal */
+export type BlobReport = Readonly<Record<'lost' | 'single', { readonly count: number; readonly first: readonly string[] }>>
+
 /** An image has up to 127 layers. @internal */
 export const digestsPerCallMax = 256
 /** More would hold up other calls on a slow line, and cost each manager on the way more memory. @internal */
@@ -68,6 +71,16 @@ export const blobVerbs = {
     stale: 'refused',
     access: 'operators',
     keyRole: 'deployer',
+    level: 5,
+  }),
+  /** For `doctor`. It covers all namespaces. */
+  'blobs.check': verb({
+    params: nothing,
+    result: returns<BlobReport>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
     level: 5,
   }),
   /** Keeps the blobs from being collected, and answers with the digests that have to be sent. */

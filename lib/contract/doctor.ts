@@ -20,7 +20,7 @@ export type Check = 'quorum' | 'nodes' | 'releases' | 'certificates' | 'clocks' 
 
 export interface Finding {
   /** The check that found it. */
-  readonly check: Check | HostProblem['check'] | 'services'
+  readonly check: Check | HostProblem['check'] | 'services' | 'copies'
   /** `watch`: the peer may be stopped, but the finding needs attention. `stop`: do not stop the peer yet. */
   readonly state: 'fine' | 'watch' | 'stop'
   /** What was found, for a person to read. */

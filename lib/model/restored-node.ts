@@ -3,6 +3,7 @@
  * names. A placeholder looks like an ephemeral worker that is down, so every release lets a new node of the same name replace it.
  */
 import type { Availability, Node } from './node.js'
+import type { ServiceSpec } from './service.js'
 
 export const restoredNodeMessage = 'known from a backup: has not joined this cluster yet'
 
@@ -20,4 +21,18 @@ interface Brought {
 export function withRestored({ availability, labels }: Brought, known: Node | undefined): Brought {
   if (known === undefined || !isRestoredNode(known)) return { availability, labels }
   return { availability: availability === 'active' ? known.availability : availability, labels: { ...known.labels, ...labels } }
+}
+
+interface Placed extends Pick<ServiceSpec, 'placement'> {
+  readonly task: Pick<ServiceSpec['task'], 'localImage'>
+}
+
+/** Below level 5 a deploy ties a built image to the id of its node. Ids do not outlast a restore, so the node's name takes over. */
+export function withBuilderByName<Spec extends Placed>(spec: Spec): Spec {
+  const [builder, ...others] = Object.keys(spec.task.localImage?.ids ?? {})
+  if (builder === undefined || others.length > 0 || spec.placement?.constraints === undefined) return spec
+  const constraints = spec.placement.constraints.map((each) =>
+    each.startsWith('node.id == ') ? `node.name == ${builder}` : each,
+  )
+  return { ...spec, placement: { ...spec.placement, constraints } }
 }

@@ -3,7 +3,7 @@ import { SkeinError } from '../base/errors.js'
 import { blobDigestForm, type ImageFacts } from './blob.js'
 import { dockerHub, type LocalImage, parseImage } from './image.js'
 import type { Node } from './node.js'
-import { type Scoped, scopedImage } from './scope.js'
+import { isScopedImage, type Scoped, scopedImage } from './scope.js'
 import { invalid } from './validate.js'
 
 /** Registries take no larger manifests either. */
@@ -24,8 +24,18 @@ export function tagName(image: string): string {
 }
 
 /** The name under which an engine holds a stored image for one namespace. It never moves to another image. */
-export function engineNameOf({ namespaceId }: Scoped, { name, stored }: Pick<LocalImage, 'name' | 'stored'>): string {
-  return scopedImage({ namespace: storedOwner, namespaceId: namespaceId ?? '' }, `${name.replace(/@.*/, '')}@${stored}`)
+export function engineNameOf(
+  { namespace, namespaceId = '' }: Scoped,
+  { name, stored }: Pick<LocalImage, 'name' | 'stored'>,
+): string {
+  const owner = { namespace: namespace === undefined ? storedOwner : `${storedOwner}/${namespace}`, namespaceId }
+  return scopedImage(owner, `${name.replace(/@.*/, '')}@${stored}`)
+}
+
+/** The namespace that a tag of `scopedImage` or `engineNameOf` serves. Undefined for `default`, and for any other name. */
+export function namespaceOfTag(tag: string): string | undefined {
+  const owner = isScopedImage(tag) ? tag.split('/').at(-2) : undefined
+  return owner === storedOwner ? undefined : owner
 }
 
 export function isEngineName(name: string): boolean {

@@ -199,6 +199,7 @@ function plainCalls(state: FakeState): PlainCalls {
   }
   return {
     blobs: { put: needsPeers, missing: needsPeers },
+    checkBlobs: tooOld,
     why: needsPeers,
     get everywhere() {
       return this

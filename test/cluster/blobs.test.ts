@@ -114,6 +114,9 @@ t.test('an upload outlives the leader, and a restore names the image that its ba
   await stopped
   await eventually('the survivors hold it', async () => others.every(({ copies }) => copies().length === 1) || undefined)
   await peer.services.create({ ...using(digest, 'new'), mode: { replicas: 0 } })
+  // As a deploy below level 5 writes it.
+  const task = { driver: 'idle', command: ['idle'], image: 'old', localImage: { name: 'old', ids: { new: digest } } }
+  await peer.services.create({ name: 'old', task, placement: { constraints: ['node.id == gone'] } })
 
   const dir = freshDir(t)
   async function restored(images: boolean) {
@@ -126,8 +129,10 @@ t.test('an upload outlives the leader, and a restore names the image that its ba
   t.equal(whole.missing, undefined)
   const { id } = await whole.peer.services.scale('app', 1, { wait: true })
   t.equal(digestOf(await whole.fetch(`${id}.1.1`, digest)), digest)
+  await eventually('the builder is found by name', async () => (await whole.peer.services.get('old')).running === 1 || undefined)
 
   const bare = await restored(false)
   t.strictSame([bare.missing, await bare.peer.blobs.missing([digest])], [['image app of service app'], [digest]])
+  t.match((await bare.peer.doctor()).findings.at(-1), { check: 'copies', text: /^no node .* image app of service app$/ })
   t.match(await bare.peer.blobs.put(bytes), { sentBytes: bytes.length })
 })

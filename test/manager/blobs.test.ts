@@ -1,5 +1,6 @@
 import t from 'tap'
-import { compareShelf, planBlobs } from '../../lib/manager/blobs/placement.js'
+import { findCopies } from '../../lib/client/doctor/copies.js'
+import { compareShelf, planBlobs, reportBlobs } from '../../lib/manager/blobs/placement.js'
 import type { StoredBlob } from '../../lib/model/blob.js'
 import type { Node } from '../../lib/model/node.js'
 import { Draft } from '../../lib/store/draft.js'
@@ -77,4 +78,13 @@ t.test('a shelf is corrected, but nothing is collected while a restore lacks a n
   t.strictSame(garbage, ['stray'])
   const restored = tablesOf({ a: {} }, { ...blobs, missing: { isRestored: true } })
   t.strictSame([compareShelf(restored, 'a', shelf).garbage, planBlobs(restored, 1).ops], [[], []])
+})
+
+t.test('doctor names what is lost, and what has one copy where two could be', async (t) => {
+  const said = async (...given: Parameters<typeof tablesOf>) =>
+    (await findCopies({ checkBlobs: async () => reportBlobs(tablesOf(...given)) }, {})).map(({ text }) => text)
+  const blobs = { x: { holders: ['c'] }, y: { holders: ['a', 'c'] }, z: { holders: ['a', 'b'] }, loose: {} }
+  t.strictSame(await said({ a: {}, b: {}, c: down }, blobs), ['no node that is up holds image x', 'only one node holds image y'])
+  t.strictSame(await said({ a: {}, b: older }, { x: { holders: ['a'] } }), [])
+  t.match(await said({}, Object.fromEntries([...'abcdefg'].map((name) => [name, {}]))), [/image e and 2 more$/])
 })

@@ -1,6 +1,17 @@
 import { abortable } from '../../base/abort.js'
 import { type Engine, ignoring, statusOf } from './engine.js'
-import { isForeign, isMark, KeepList, type ListedImage, markOf, marksOf, namesOf, namesToDelete, noteOf } from './image-marks.js'
+import {
+  isForeign,
+  isMark,
+  KeepList,
+  type ListedImage,
+  markOf,
+  marksOf,
+  namesOf,
+  namesOfRemoved,
+  namesToDelete,
+  noteOf,
+} from './image-marks.js'
 import { inspectImage, tagImage } from './image-requests.js'
 
 /** Marks the images that this cluster brings to an engine, and removes them when the leader no longer lists them. */
@@ -41,14 +52,19 @@ export class ImageLedger {
     return result
   }
 
-  /** Resolves with false if an unneeded image has to stay for now. */
-  prune(engine: Engine, keep: readonly string[], signal: AbortSignal): Promise<boolean> {
-    const work = this.#pruning.then(() => this.#prune(engine, new KeepList(keep), signal))
+  /** Resolves with false if an unneeded image has to stay for now. @param namespaces All that exist, if the leader has said so. */
+  prune(engine: Engine, keep: readonly string[], signal: AbortSignal, namespaces?: readonly string[]): Promise<boolean> {
+    const work = this.#pruning.then(() => this.#prune(engine, new KeepList(keep), namespaces && new Set(namespaces), signal))
     this.#pruning = work.catch(() => undefined) // the caller gets the error
     return work
   }
 
-  async #prune(engine: Engine, keep: KeepList, signal: AbortSignal): Promise<boolean> {
+  async #prune(
+    engine: Engine,
+    keep: KeepList,
+    namespaces: ReadonlySet<string> | undefined,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     for (const [id, untilMs] of this.#heldUntilMs) if (untilMs <= performance.now()) this.#heldUntilMs.delete(id)
     let isDone = true
     for (const image of await listImages(engine, signal)) {
@@ -56,6 +72,8 @@ export class ImageLedger {
       if (reason === 'id' && marksOf(this.#cluster(), image).length === 0)
         await tagImage(engine, image.Id, noteOf(this.#cluster(), 'held', image.Id), signal).catch(ignoring(404))
       if (reason === 'id' || reason === 'digest') this.#heldUntilMs.delete(image.Id)
+      if (reason !== undefined && namespaces !== undefined)
+        for (const name of namesOfRemoved(this.#cluster(), image, namespaces)) await untag(engine, image.Id, name, signal)
       const names = reason === undefined ? namesToDelete(this.#cluster(), image) : []
       if (names.length === 0) continue
       if ((await hasContainers(engine, image.Id, signal)) || this.#heldUntilMs.has(image.Id)) isDone = false

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto'
 import { canonicalImage, readImage } from '../../model/image.js'
 import { isScopedImage } from '../../model/scope.js'
-import { isEngineName } from '../../model/stored-image.js'
+import { isEngineName, namespaceOfTag } from '../../model/stored-image.js'
 
 export interface ListedImage {
   readonly Id: string
@@ -101,6 +101,17 @@ export function namesToDelete(cluster: string, image: ListedImage): readonly str
   const isOurs = (name: string): boolean => marks.includes(name) || marks.includes(markOf(cluster, image.Id, name))
   if (!tags.every(isOurs)) return marks
   return [...new Set(namesOf(image).filter((name) => !isMark(name) && !marks.includes(name) && isOurs(name))), ...marks]
+}
+
+/** The tags that removed namespaces have left on an image that is still needed. Their notes follow, unless those alone keep the image. */
+export function namesOfRemoved(cluster: string, image: ListedImage, namespaces: ReadonlySet<string>): readonly string[] {
+  const tags = image.RepoTags ?? []
+  const noteFor = (tag: string): string => noteOf(cluster, 'lent', image.Id, tag)
+  const left = tags.filter((tag) => {
+    const namespace = namespaceOfTag(tag)
+    return namespace !== undefined && !namespaces.has(namespace) && tags.includes(noteFor(tag))
+  })
+  return tags.length > 2 * left.length ? [...left, ...left.map(noteFor)] : left
 }
 
 export function marksOf(cluster: string, { RepoTags }: ListedImage): readonly string[] {

@@ -88,7 +88,9 @@ export class DockerStore implements EngineStore {
       }
     },
     isInsecure: async ({ registry }, signal) => isInsecure(this.#engine(), registry, signal),
-    pruneImages: async ({ keep }, signal) => ({ isDone: await this.#ledger.prune(this.#engine(), keep, signal) }),
+    pruneImages: async ({ keep, namespaces }, signal) => ({
+      isDone: await this.#ledger.prune(this.#engine(), keep, signal, namespaces),
+    }),
     startBuild: async (order) =>
       this.#builds.start(
         {

@@ -1,14 +1,16 @@
 /** Decides which nodes hold which blobs, and what is collected. Pure. */
 
+import type { BlobReport } from '../../contract/blobs.js'
 import { blobsLevel, type StoredBlob } from '../../model/blob.js'
 import { softwareOf } from '../../model/level.js'
 import { inNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import type { Op } from '../../store/command.js'
-import { missingSinceRestore, neededBlobs, withLayers } from '../../store/nouns/blob/queries.js'
+import { blobUses, missingSinceRestore, neededBlobs, withLayers, wordsOfUses } from '../../store/nouns/blob/queries.js'
 import type { View } from '../../store/view.js'
 
 const copiesWanted = 2
+const reportedMax = 5
 
 export interface BlobPlan {
   readonly ops: readonly Op[]
@@ -30,6 +32,19 @@ export function planBlobs(view: View, nowMs: number): BlobPlan {
     .map((blob) => ({ blob, takers: takersOf(view, blob, shelves) }))
     .filter(({ takers }) => takers.length > 0)
   return { ops, wanting, dueAtMs: reserved.reduce((soonest, blob) => Math.min(soonest, blob.reservedUntilMs), Infinity) }
+}
+
+/** A single copy is reported only if another node could take a second. */
+export function reportBlobs(view: View): BlobReport {
+  const [uses, shelves] = [[...blobUses(view)], shelvesOf(view)]
+  const usesOf = (isLacking: (blob: StoredBlob) => boolean): BlobReport['lost'] => {
+    const words = wordsOfUses(uses.filter(({ blob }) => isLacking(blob)))
+    return { count: words.length, first: words.slice(0, reportedMax) }
+  }
+  return {
+    lost: usesOf((blob) => liveHolders(view, blob).length === 0),
+    single: usesOf((blob) => liveHolders(view, blob).length === 1 && takersOf(view, blob, shelves).length > 0),
+  }
 }
 
 /** The nodes that may hold blobs, now or once they have registered: those with directories first, then the least burdened. */

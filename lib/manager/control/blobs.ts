@@ -17,7 +17,7 @@ import type { Op } from '../../store/command.js'
 import { refuseAbove } from '../../store/level-reached.js'
 import { missingBlob } from '../../store/nouns/blob/ops.js'
 import { withLayers } from '../../store/nouns/blob/queries.js'
-import { isDurable, liveHolders, shelvesOf, takersOf } from '../blobs/placement.js'
+import { isDurable, liveHolders, reportBlobs, shelvesOf, takersOf } from '../blobs/placement.js'
 import { locate, ofNode } from '../blobs/world.js'
 import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
@@ -34,6 +34,7 @@ export function blobHandlers(world: ControlWorld, { submit }: Writer): Handlers<
   return {
     'blobs.missing': async ({ digests }, { namespace }) =>
       digests.filter((each) => !isStored(store.view().blob(each, namespace))),
+    'blobs.check': async () => reportBlobs(store.view()),
     'blobs.reserve': async ({ blobs }, context) => {
       const { namespace } = context
       const found = (digest: string) => store.view().blob(digest, namespace)

@@ -36,7 +36,7 @@ function neededImages(view: View): readonly string[] {
 /** Sends the list of needed images to every engine. Each node then removes the other images that the cluster brought. */
 export class ImageKeeper implements Keeper {
   readonly name = 'images'
-  readonly #store: Pick<Store, 'view' | 'onChange'>
+  readonly #store: Pick<Store, 'view' | 'onChange' | 'onWrite'>
   readonly #clock: Clock
   readonly #engines: Engines
   readonly #stopping = new AbortController()
@@ -45,29 +45,30 @@ export class ImageKeeper implements Keeper {
   #sent = ''
   #pauseMs = idleMs
   #cancel: (() => void) | undefined
-  #unsubscribe: (() => void) | undefined
+  #undo: readonly (() => void)[] = []
   #work: Promise<void> = Promise.resolve()
 
-  constructor(store: Pick<Store, 'view' | 'onChange'>, clock: Clock, engines: Engines) {
+  constructor(store: Pick<Store, 'view' | 'onChange' | 'onWrite'>, clock: Clock, engines: Engines) {
     this.#store = store
     this.#clock = clock
     this.#engines = engines
   }
 
   start(): void {
-    this.#unsubscribe = this.#store.onChange((changes) => {
+    const unsubscribe = this.#store.onChange((changes) => {
       for (const change of changes) {
         // A service may come and go between two rounds, which leaves the list as it was.
         if (change.kind === 'service' && change.type === 'removed' && change.was.spec.task.image !== undefined) this.#sent = ''
         if (change.kind === 'service' || change.kind === 'node') this.#schedule(firstPauseMs)
       }
     })
+    this.#undo = [unsubscribe, this.#store.onWrite(['namespace'], () => this.#schedule(firstPauseMs))]
     this.#schedule(firstPauseMs)
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort()
-    this.#unsubscribe?.()
+    for (const undo of this.#undo) undo()
     this.#cancel?.()
     await this.#work
   }
@@ -87,12 +88,13 @@ export class ImageKeeper implements Keeper {
     const { signal } = this.#stopping
     const nodes = this.#engines.nodes()
     if (nodes.length === 0 || signal.aborted) return
-    const keep = neededImages(this.#store.view())
-    const list = JSON.stringify(keep)
+    const view = this.#store.view()
+    const wanted = { keep: neededImages(view), namespaces: Array.from(view.namespaces(), ({ name }) => name) }
+    const list = JSON.stringify(wanted)
     if (list !== this.#sent || pauseMs === idleMs) this.#clean.clear()
     this.#sent = list
     const due = nodes.filter(({ id }) => !this.#clean.has(id))
-    for (const { node, answer } of await this.#engines.askAll(due, 'pruneImages', { keep }, pruneWithinMs, signal))
+    for (const { node, answer } of await this.#engines.askAll(due, 'pruneImages', wanted, pruneWithinMs, signal))
       if (answer.isDone) this.#clean.add(node.id)
     this.#schedule(due.every(({ id }) => this.#clean.has(id)) ? idleMs : Math.min(idleMs, 2 * pauseMs))
   }

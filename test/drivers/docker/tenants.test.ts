@@ -2,12 +2,13 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { confineDockerfile, isPlainTrigger } from '../../../lib/drivers/docker/build/tenant-dockerfile.js'
-import { markOf, namesToDelete, noteOf } from '../../../lib/drivers/docker/image-marks.js'
+import { markOf, namesOfRemoved, namesToDelete, noteOf } from '../../../lib/drivers/docker/image-marks.js'
 import { engineMounts } from '../../../lib/drivers/docker/volume-mounts.js'
 import { walledIn, wallScript } from '../../../lib/ingress/proxy/names/wall-rules.js'
 import { readImage } from '../../../lib/model/image.js'
 import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
 import { scopedImage } from '../../../lib/model/scope.js'
+import { engineNameOf } from '../../../lib/model/stored-image.js'
 import { dataOf, keyOf, ownerOfData, scopedData, unscopedData } from '../../../lib/model/volume.js'
 
 const shop = { namespace: 'shop', namespaceId: 'aaaaaaaaaaaa' }
@@ -49,6 +50,21 @@ t.test("a namespace's tag goes with the image, and a user's own name stays", asy
   const mark = markOf('c', Id, 'a:1')
   t.strictSame(namesToDelete('c', { Id, RepoTags: ['a:1', lent, note, mark] }), ['a:1', lent, note, mark])
   t.strictSame(namesToDelete('other', { Id, RepoTags: [lent, note] }), [])
+})
+
+t.test("a removed namespace's tags leave an image that others need", async (t) => {
+  const [Id, pin] = ['sha256:1', { name: 'a', stored: `sha256:${'0'.repeat(64)}` }]
+  const noted = (...tags: string[]) => [...tags, ...tags.map((tag) => noteOf('c', 'lent', Id, tag))]
+  const ofShop = noted(scopedImage(shop, 'a'), engineNameOf(shop, pin))
+  const image = { Id, RepoTags: [...ofShop, ...noted(engineNameOf({}, pin))] }
+  t.strictSame(namesOfRemoved('c', image, new Set()), ofShop)
+  t.strictSame(namesOfRemoved('c', image, new Set(['shop'])), [])
+  t.strictSame(namesOfRemoved('other', image, new Set()), [])
+  t.strictSame(
+    namesOfRemoved('c', { Id, RepoTags: ofShop }, new Set()),
+    ofShop.slice(0, 2),
+    'the last name would take the image along',
+  )
 })
 
 const confine = (text: string, more = {}) => confineDockerfile(text, { image: 'x', ...more }, shop)

@@ -1,5 +1,5 @@
 /** Says which blobs the cluster needs, and for what. Pure. */
-import { blobsOfTask, type StoredBlob } from '../../../model/blob.js'
+import { blobsOfTask, type StoredBlob, shortDigest } from '../../../model/blob.js'
 import type { InNamespace } from '../../../model/namespace.js'
 import type { TaskTemplate } from '../../../model/service.js'
 import type { View } from '../../view.js'
@@ -43,4 +43,13 @@ export function neededBlobs(view: View): ReadonlySet<StoredBlob> {
 /** What a restore did not bring back, and no node has shown since. Nothing is collected until this is empty. */
 export function missingSinceRestore(view: View): readonly BlobUse[] {
   return [...blobUses(view)].filter(({ blob }) => blob.isRestored)
+}
+
+/** Names the images and files for people, each once. */
+export function wordsOfUses(uses: readonly BlobUse[]): readonly string[] {
+  const words = uses.map(({ blob: { digest, namespace }, image, service }) => {
+    const what = image === undefined ? `files ${shortDigest(digest)}` : `image ${image}`
+    return `${what}${service === undefined ? '' : ` of service ${service}`}${namespace === undefined ? '' : ` in namespace ${namespace}`}`
+  })
+  return [...new Set(words)].sort()
 }

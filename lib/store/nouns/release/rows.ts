@@ -2,6 +2,7 @@
 
 import { defaultNamespace, namespaceOf } from '../../../model/namespace.js'
 import type { Release } from '../../../model/release.js'
+import { withBuilderByName } from '../../../model/restored-node.js'
 import type { ServiceSpec } from '../../../model/service.js'
 import { number, type Reader, string } from '../../../wire/decode.js'
 import { unchanged, withRaisedVersion } from '../../backup-rule.js'
@@ -48,7 +49,7 @@ export function releasedSpecKey(of: OfStack, digest: string): string {
 export const releases = noun({
   kinds: {
     release: kindOfRow({ code: 29, key: string, form: releaseForm, backup: { save: unchanged, restore: withRaisedVersion } }),
-    releasedSpec: kindOfRow({ code: 30, key: string, form: userSpec, backup: { save: unchanged, restore: unchanged } }),
+    releasedSpec: kindOfRow({ code: 30, key: string, form: userSpec, backup: { save: unchanged, restore: withBuilderByName } }),
   },
   open() {
     const tables = { release: new SortedTable<Release>(), releasedSpec: new SortedTable<ServiceSpec>() }

@@ -1,9 +1,10 @@
 /** The records of services, and the resolved spec of each version that is still in use. */
 
 import { isOneOff } from '../../../model/one-off.js'
+import { withBuilderByName } from '../../../model/restored-node.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
 import { string } from '../../../wire/decode.js'
-import { type Saving, unchanged, withRaisedVersion } from '../../backup-rule.js'
+import { type Restoring, type Saving, withRaisedVersion } from '../../backup-rule.js'
 import { NamedTable } from '../../named-table.js'
 import { kindOfRow, noun } from '../../noun.js'
 import { SortedTable } from '../../sorted-table.js'
@@ -17,7 +18,7 @@ export const services = noun({
       code: 3,
       key: string,
       form: serviceForm,
-      backup: { save: saveService, restore: withRaisedVersion },
+      backup: { save: saveService, restore: restoreService },
       isWatched: true,
       events: describeService,
     }),
@@ -26,7 +27,7 @@ export const services = noun({
       code: 4,
       key: string,
       form: specForm,
-      backup: { save: (spec, { needed }, key) => (needed.has(key) ? spec : undefined), restore: unchanged },
+      backup: { save: (spec, { needed }, key) => (needed.has(key) ? spec : undefined), restore: withBuilderByName },
     }),
   },
   open() {
@@ -59,4 +60,12 @@ function saveService(service: Service, { needed }: Saving): Service | undefined 
     ...(spec.mode?.schedule && { restartedVersion: undefined }),
     ...(runs && { runs: runs.filter(({ state }) => state !== 'running') }),
   }
+}
+
+function restoreService(service: Service, restoring: Restoring): Service {
+  const { spec, previous } = service
+  return withRaisedVersion(
+    { ...service, spec: withBuilderByName(spec), ...(previous && { previous: withBuilderByName(previous) }) },
+    restoring,
+  )
 }

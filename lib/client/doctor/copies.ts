@@ -1,0 +1,31 @@
+/** Names the stored images and files that lack copies. These are warnings, because the restart of a peer may be the cure. */
+
+import { isOneOf, isSkeinError, messageOf } from '../../base/errors.js'
+import type { Call } from '../../contract/call.js'
+import type { Finding } from '../../contract/doctor.js'
+import type { PlainCalls } from '../workflow.js'
+
+const kinds = [
+  ['lost', 'no node that is up holds', 'bring back the nodes that are down, or deploy or push again'],
+  ['single', 'only one node holds', "a second copy should follow soon; if not, the leader's log says why"],
+] as const
+
+export async function findCopies(cluster: Pick<PlainCalls, 'checkBlobs'>, call: Call): Promise<readonly Finding[]> {
+  try {
+    const report = await cluster.checkBlobs(call)
+    return kinds.flatMap(([kind, words, remedy]) => {
+      const { count, first } = report[kind]
+      const more = count > first.length ? ` and ${count - first.length} more` : ''
+      return count === 0 ? [] : warning(`${words} ${first.join(', ')}${more}`, remedy)
+    })
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
+    // Earlier releases store no blobs, and a worker may not ask about other namespaces.
+    if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_FORBIDDEN'])) return []
+    return [warning(`not checked: ${messageOf(error)}`, 'ask again')]
+  }
+}
+
+function warning(text: string, remedy: string): Finding {
+  return { check: 'copies', state: 'watch', text, remedy }
+}
