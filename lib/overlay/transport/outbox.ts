@@ -15,7 +15,7 @@ const orderedMaxBytes = 32 * 1024 * 1024
 const answersMax = 32
 /** With this much queued, the other end is assumed not to read and the link is dropped. */
 const overrunBytes = 2 * orderedMaxBytes
-/** Ordered messages use small frames while the window is narrow, because on a slow line a heartbeat waits for at least one frame. */
+/** Ordered messages use small frames, because on a slow line a heartbeat waits for at least one frame. */
 const orderedFrameBytes = framePieceMinBytes
 /** Streams pause while this much is queued. A larger queue would delay their next item on a slow line. */
 const roomBytes = 32 * 1024
@@ -150,8 +150,7 @@ export class Outbox {
     }
     if (bound === 'bounded' && this.#ordered.bytes >= orderedMaxBytes) throw busy(this.#ordered.bytes)
     if (message.length < orderedFrameBytes) this.#connection.cork?.()
-    const frameBytes = this.#pace.isWide ? undefined : orderedFrameBytes
-    for (const frame of framesOf(this.version, channel, message, frameBytes)) this.#ordered.push(frame)
+    for (const frame of framesOf(this.version, channel, message, orderedFrameBytes)) this.#ordered.push(frame)
     this.pump()
     if (this.#ordered.bytes > overrunBytes) this.#overrun()
   }

@@ -8,8 +8,6 @@ const markEveryBytes = 16 * 1024
 /** The initial window: one second at 256 kbit/s. */
 const firstBytes = 32 * 1024
 const leastBytes = 16 * 1024
-/** Beside a window of this size, even the largest frame adds little to a heartbeat's wait. */
-const wideBytes = 1024 * 1024
 /** The largest window. It exceeds the socket buffer, so the socket becomes the limit. */
 const mostBytes = 16 * 1024 * 1024
 /** Up to this queueing delay the window grows by the bytes acknowledged, which doubles it each round trip. */
@@ -43,10 +41,6 @@ export class Pace {
 
   get hasRoom(): boolean {
     return this.#sentBytes - this.#readBytes < this.#windowBytes
-  }
-
-  get isWide(): boolean {
-    return this.#windowBytes >= wideBytes
   }
 
   /** Call before a large transfer. Returns the number of a mark to send first, if one is due. */
