@@ -1,7 +1,7 @@
 /**
  * Removes containers that must not outlive their peer: those of self-fencing tasks, and all those of a peer without a directory,
- * which can never return. A helper process acts when its standard input closes, so it also covers SIGKILL. A supervisor
- * may kill the helper too, so the list is also kept in a file for `skein fence`.
+ * which can never return. It also resumes those that the peer had paused. A helper process acts when its standard input closes, so
+ * it also covers SIGKILL. A supervisor may kill the helper too, so the list is also kept in a file for `skein fence`.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,6 +16,8 @@ export interface Guarded {
   readonly container: string
   readonly networks: readonly string[]
   readonly dir: string | undefined
+  /** The container is resumed instead. */
+  readonly isPaused?: boolean
 }
 
 interface GuardFile {
@@ -41,7 +43,13 @@ export async function removeGuarded(driverDir: string): Promise<readonly string[
   const { Engine, ignoring } = await import('./engine.js')
   const engine = new Engine(listed.socket)
   const removed = await Promise.all(
-    listed.tasks.map(async ({ container, dir }) => {
+    listed.tasks.map(async ({ container, dir, isPaused }) => {
+      // The engine answers 500 if the helper has resumed it already.
+      if (isPaused)
+        return await engine
+          .call('POST', `/containers/${container}/unpause`)
+          .catch(ignoring(404, 409, 500))
+          .then(() => [])
       const request = engine.call('DELETE', `/containers/${container}`, { query: { force: true, v: true } })
       // 409: the helper has survived, and is removing the container.
       const isRemoved = await request.then(() => true, ignoring(404, 409))
@@ -57,17 +65,18 @@ export async function removeGuarded(driverDir: string): Promise<readonly string[
 const script = `
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => {})
 const tasks = new Map()
-const remove = (path) => new Promise((done) => require('node:http')
-  .request({ socketPath: process.argv[1], method: 'DELETE', path, agent: false, signal: AbortSignal.timeout(60000) })
+const call = (method, path) => new Promise((done) => require('node:http')
+  .request({ socketPath: process.argv[1], method, path, agent: false, signal: AbortSignal.timeout(60000) })
   .on('response', (response) => done(response.resume())).on('error', done).end())
 require('node:readline').createInterface({ input: process.stdin }).on('line', (line) => {
   const [task, guarded] = JSON.parse(line)
   guarded ? tasks.set(task, guarded) : tasks.delete(task)
 }).on('close', async () => {
   const all = [...tasks.values()]
-  await Promise.all(all.map(({ container }) => remove('/containers/' + container + '?force=1&v=1')))
+  await Promise.all(all.map(({ container, isPaused }) =>
+    isPaused ? call('POST', '/containers/' + container + '/unpause') : call('DELETE', '/containers/' + container + '?force=1&v=1')))
   for (const { dir } of all) if (dir) require('node:fs').rmSync(dir, { recursive: true, force: true })
-  for (const id of new Set(all.flatMap(({ networks }) => networks))) await remove('/networks/' + id)
+  for (const id of new Set(all.flatMap(({ networks }) => networks))) await call('DELETE', '/networks/' + id)
 })`
 
 export class ContainerGuard {

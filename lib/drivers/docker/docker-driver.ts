@@ -120,7 +120,7 @@ class DockerDriver {
   /** Preparations and sweeps under way. `close` waits for them, because they may still have something to remove. */
   readonly #pending = new Set<Promise<unknown>>()
   #hasLeftovers = false
-  readonly #pauses = new Pauses()
+  readonly #pauses: Pauses
   #transfers: Promise<DockerData> | undefined
 
   constructor(settings: DockerSettings, store: DockerStore, host: DriverHost) {
@@ -134,6 +134,7 @@ class DockerDriver {
     this.#names = new Names(host)
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
     this.#guard = new ContainerGuard(settings.socket, host.dir)
+    this.#pauses = new Pauses(this.#guard)
     this.#hostCheck = new HostCheck({
       ...host,
       engine: this.#engine,
@@ -226,8 +227,8 @@ class DockerDriver {
       for (const task of this.#watch.info === undefined ? [] : tasks) {
         const found = await this.#ownContainer(task)
         if (found === undefined || found.State.Status === 'created') continue
-        // The last peer died while it took a copy.
-        if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false)
+        // The last peer died while it took a copy. Its guard may be resuming the container too.
+        if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoring(409, 500))
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
         await this.#data.adopt(task, found)
         this.#sent.adopt(task, found.Image)

@@ -1,4 +1,5 @@
 /** The containers that are paused for the last pass of a copy. A probe that meets a pause says nothing about health. */
+import type { ContainerGuard } from './container-guard.js'
 import type { Engine } from './engine.js'
 
 /** No probe takes longer. */
@@ -8,13 +9,23 @@ export class Pauses {
   /** When each container's last pause ended. Infinity while it lasts. */
   readonly #endedAtMs = new Map<string, number>()
 
+  readonly #guard: ContainerGuard
+
+  constructor(guard: ContainerGuard) {
+    this.#guard = guard
+  }
+
   async set(engine: Engine, container: string, isPaused: boolean): Promise<void> {
     for (const id of this.#endedAtMs.keys()) if (!this.wasWithin(id, rememberedMs)) this.#endedAtMs.delete(id)
     if (isPaused) this.#endedAtMs.set(container, Number.POSITIVE_INFINITY)
+    if (isPaused) this.#guard.watch(`pause ${container}`, { container, networks: [], dir: undefined, isPaused })
     try {
       await engine.call('POST', `/containers/${container}/${isPaused ? 'pause' : 'unpause'}`)
     } finally {
-      if (!isPaused) this.#endedAtMs.set(container, performance.now())
+      if (!isPaused) {
+        this.#endedAtMs.set(container, performance.now())
+        this.#guard.forget(`pause ${container}`)
+      }
     }
   }
 

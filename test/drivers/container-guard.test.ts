@@ -1,0 +1,32 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { tmpdir } from 'node:os'
+import t from 'tap'
+import { ContainerGuard, removeGuarded } from '../../lib/drivers/docker/container-guard.js'
+import { Engine } from '../../lib/drivers/docker/engine.js'
+import { Pauses } from '../../lib/drivers/docker/pauses.js'
+
+t.test('a container that is paused when its peer ends is resumed, and not removed', async (t) => {
+  const dir = t.testdir()
+  const socket = `${tmpdir()}/skein-guard-${process.pid}`
+  const asked: string[] = []
+  const server = createServer(({ method, url = '' }, response) => {
+    if (url.includes('/containers/')) asked.push(`${method} ${url.split('/containers/')[1]}`)
+    response.writeHead(204, { 'api-version': '1.41' }).end()
+  }).listen(socket)
+  await once(server, 'listening')
+  const [engine, guard] = [new Engine(socket), new ContainerGuard(socket, dir)]
+  t.teardown(() => {
+    engine.close()
+    server.close().closeAllConnections()
+  })
+  const pauses = new Pauses(guard)
+  await pauses.set(engine, 'done', true)
+  await pauses.set(engine, 'done', false)
+  await pauses.set(engine, 'db', true)
+  asked.length = 0
+  await guard.close()
+  t.same(asked.splice(0), ['POST db/unpause'], 'by the helper')
+  t.same(await removeGuarded(dir), [])
+  t.same(asked, ['POST db/unpause'], 'by skein fence')
+})
