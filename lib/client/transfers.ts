@@ -46,8 +46,24 @@ export function transfersOver(calls: Calls): VolumeTransfers {
       yield* (await archives()).export(name, o)
     },
     exportFile: async (name, file, o) => (await archives()).exportFile(name, file, o),
-    import: async (name, archive, o) => (await archives()).import(name, archive, o),
+    async import(name, archive, o) {
+      const chunks = Symbol.asyncIterator in archive ? begun(archive) : archive
+      return await (await archives()).import(name, chunks, o)
+    },
   }
+}
+
+/** Reads the first chunk at once. Node drops the unread output of a child that exits, and crashes on an unread stream's error. */
+function begun(source: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  const rest = source[Symbol.asyncIterator]()
+  const first = rest.next()
+  first.catch(() => undefined) // the reader gets the error
+  return (async function* () {
+    const { done, value } = await first
+    if (done) return
+    yield value
+    yield* { [Symbol.asyncIterator]: () => rest }
+  })()
 }
 
 /** Moves all bound data off a node, and waits for that. Data that is bound there meanwhile follows. */

@@ -1,5 +1,5 @@
-import { execFile, execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
+import { execFile, execFileSync, spawn } from 'node:child_process'
+import { createReadStream, existsSync, mkdirSync, readFileSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import t from 'tap'
 import { createPeer, dockerDriver, type ServiceSpec } from '../../lib/index.js'
@@ -85,6 +85,15 @@ t.test('an export of a running task comes back by an import, and a bad archive c
   truncateSync(`${file}.part`, whole.length * 3)
   await volumes.exportFile('again', file)
   t.ok(readFileSync(file).equals(whole))
+})
+
+t.test('an import takes the output of a program that ends at once, and reports a file that is missing', async (t) => {
+  const source = lab.dir()
+  writeFileSync(`${source}/f`, 'small')
+  await volumes.import('small', spawn('tar', ['-c', '-C', source, '.']).stdout, { to: 'm' })
+  t.equal(readFileSync(`${pathOf(near, 'small')}/f`, 'utf8'), 'small')
+  await t.rejects(volumes.import('small', createReadStream(`${source}/none`), { force: true }), /ENOENT/)
+  for (const { id } of (await volumes.copies()).items) await volumes.discard(id)
 })
 
 t.test('a directory that both nodes see is not moved', async (t) => {
