@@ -41,7 +41,7 @@ export interface SpareCopy {
   readonly id: string
   /** Absent in `default`. */
   readonly namespace?: string
-  /** `source`: kept by a move until its tasks are healthy. `replaced`: left by a restore. `upload`: of an unfinished import. */
+  /** `source`: kept by a move until its tasks are healthy. `replaced`: left by a restore, or a directory that has moved. `upload`: of an unfinished import. */
   readonly kind: 'copy' | 'source' | 'replaced' | 'upload'
   /** The volumes and bound paths that it holds. */
   readonly volumes: readonly string[]

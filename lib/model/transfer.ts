@@ -69,7 +69,8 @@ export interface Transfer extends TransferPlan, InNamespace {
  * Data on a node that no task runs on.
  * - `copy`, `upload`: a state of the data, in a volume of its own.
  * - `source`: what a move has left, until the tasks are healthy.
- * - `replaced`: what a restore or a return has left. It may be newer than the bound data, so only an operator discards it.
+ * - `replaced`: what a restore or a return has left, and a directory that has moved. It may be newer than the bound data, so only an
+ *   operator discards it.
  * - `partial`: what a transfer has written before it failed.
  */
 export type SpareKind = 'copy' | 'upload' | 'source' | 'replaced' | 'partial'

@@ -16,6 +16,7 @@ import { TransferProgress } from '../transfer-progress.js'
 import { removeEach } from './remove-each.js'
 import type { WaitOptions } from './service-wait.js'
 import { taskColumns } from './task.js'
+import { sayKept } from './volume-transfers.js'
 
 export function addNodeCommands(program: Command, act: Act): void {
   const node = program.command('node').description('machines of the cluster')
@@ -101,6 +102,13 @@ async function drain(
     return await nodes.drain(ref, { ...session.call, ...(hold !== undefined && { timeoutMs: hold }), ...moves })
   }
   let node = await begin()
+  if (moveVolumes) {
+    const { items } = await (await session.cluster()).namespace(session.namespace ?? allNamespaces).volumes.copies(session.call)
+    sayKept(
+      session,
+      items.filter(({ nodeName }) => nodeName === node.name),
+    )
+  }
   if (!detach) {
     await (await session.cluster()).waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }], shownCall(session))
     node = await nodes.get(node.id, session.call)

@@ -79,7 +79,24 @@ async function follow(
   const names = transfer.volumes.join(', ')
   const done = `✔ ${names}: ${doneWords[kind]} ${to}${totalBytes > 0 ? `, ${memory(totalBytes)}` : ''}${kind === 'copy' ? `, as ${id}` : ''}`
   session.output.value(transfer, phase === 'done' ? done : `the ${kind} of ${names} to ${to} is ${phase}`, id)
+  if (kind !== 'copy' && phase === 'done') {
+    const { items } = await volumes.copies(session.call)
+    sayKept(
+      session,
+      items.filter((each) => each.kind === 'replaced' && each.volumes.some((name) => transfer.volumes.includes(name))),
+    )
+  }
   return exitCodes.done
+}
+
+/** Names the spare copies that stay until an operator deletes them. */
+export function sayKept({ output }: Session, spares: readonly SpareCopy[]): void {
+  for (const { id, namespace, kind, nodeName, volumes } of spares) {
+    const what = `${kind === 'copy' ? 'a copy' : 'the old data'} of ${volumes.join(', ')}`
+    output.say(
+      `${nodeName} keeps ${what}; delete it with skein volume discard ${id}${namespace ? ` --namespace ${namespace}` : ''}`,
+    )
+  }
 }
 
 function move(session: Session, name: string, flags: Flags): Promise<ExitCode> {

@@ -67,9 +67,7 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
         const names = sameNamespace(view(), name, groupOf(view(), [name], senderOf(view(), name).id))
         // No task has run since the earlier move, so its source is no better than the bound data.
         const untried = [...view().spares()].filter((each) => each.kind === 'source' && !each.isTried && each.node === to.id)
-        const drops = untried.flatMap(({ id, kind, names }): Op[] =>
-          names.includes(name) ? [{ op: 'spare.drop', id, kind }] : [],
-        )
+        const drops = untried.flatMap(({ id, names }): Op[] => (names.includes(name) ? [{ op: 'spare.release', id }] : []))
         if (drops.length > 0 && (await faultOfData(world, names, senderOf(view(), name).id, true)) === undefined)
           await world.store.submit(drops, { by: 'leader' })
         await awaitDeletions(name, context)
@@ -100,7 +98,7 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
           const isPlanned = plans.some(({ names }) => names.includes(name)) || activeTransferOf(view(), [name])?.kind === 'move'
           if (homeOf(view(), name)?.node !== from.id || isPlanned) continue
           await awaitDeletions(name, context)
-          plans.push(await movePlan(world, idFrom(context.requestId + name), groupOf(view(), [name], from.id), undefined))
+          plans.push(await movePlan(world, idFrom(context.requestId + name), groupOf(view(), [name], from.id), undefined, plans))
         }
         await submit(
           plans.map((plan): Op => ({ op: 'transfer.begin', ...plan })),

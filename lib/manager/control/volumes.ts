@@ -53,10 +53,7 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
         else if (!force) {
           throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), shown(volume)), { what: 'node is down' })
         }
-        await submit(
-          [...sources.map(({ id, kind }): Op => ({ op: 'spare.drop', id, kind })), { op: 'volume.forget', name }],
-          context,
-        )
+        await submit([...sources.map(({ id }): Op => ({ op: 'spare.release', id })), { op: 'volume.forget', name }], context)
       }),
     'volumes.bind': async ({ name: given, node, empty }, context) => {
       const name = bindingNamed(view(), context, given)

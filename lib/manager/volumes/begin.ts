@@ -60,8 +60,14 @@ export async function faultOfData({ store, engines }: World, names: readonly str
   return undefined
 }
 
-/** Without `to`, takes the first node that will do. */
-export async function movePlan(world: World, id: string, names: readonly string[], to: Node | undefined): Promise<TransferPlan> {
+/** Without `to`, takes the first node that will do. @param planned The moves that will begin with this one. */
+export async function movePlan(
+  world: World,
+  id: string,
+  names: readonly string[],
+  to: Node | undefined,
+  planned: readonly TransferPlan[] = [],
+): Promise<TransferPlan> {
   const view = world.store.view()
   const [name = ''] = names
   const from = senderOf(view, name)
@@ -76,7 +82,7 @@ export async function movePlan(world: World, id: string, names: readonly string[
   const places = parts.map(({ source }) => ({ source }))
   const own = await world.engines.ask(from.id, 'lookAtData', { places }, lookWithinMs)
   const others = [...view.nodes()].filter((node) => node.id !== from.id)
-  const able = targetsFor(view, names, from.id)
+  const able = targetsFor(view, names, from.id, planned)
   return await firstOf(name, to ? [to] : able.length > 0 ? able : others, async (target) => {
     const plan: TransferPlan = { id, kind: 'move', names, parts, from: refOf(from), to: refOf(target) }
     const looks = await checkTarget(world, plan, target)

@@ -33,7 +33,7 @@ function planSpare(view: View, spare: Spare, nowMs: number): PlanStep {
   const trial = trialOf(view, names, atMs, nowMs)
   // A service that is scaled to 0 has yet to try the data. So has one that was removed after it had failed with it.
   const isUnused = trial.state === 'idle' && !isTried && !slotsWithData(view).some((slot) => usesData(view, slot, names))
-  if (trial.state === 'healthy' || isUnused) return only({ op: 'spare.drop', id, kind })
+  if (trial.state === 'healthy' || isUnused) return only({ op: 'spare.release', id })
   const isNewlyTried = !isTried && tasksWithData(view, names).some(({ observedAtMs }) => observedAtMs >= atMs)
   return { ops: isNewlyTried ? [{ op: 'spare.tried', id }] : [], wakeAtMs: trial.state === 'open' ? trial.wakeAtMs : undefined }
 }

@@ -5,6 +5,7 @@ import { softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import { addResources, fits, noResources } from '../../model/resources.js'
 import type { Task } from '../../model/task.js'
+import type { TransferPlan } from '../../model/transfer.js'
 import { marksLevel } from '../../model/volume.js'
 import { hasRoomInPlaceOf } from '../../scheduler/index.js'
 import { slotsWithData, tasksWithData, transferHolding, usesData } from '../../store/nouns/transfer/queries.js'
@@ -73,9 +74,15 @@ export function budgetObstacleOf(view: View, names: readonly string[]): string |
   return undefined
 }
 
-/** The nodes that could take the data, those with the fewest tasks first. */
-export function targetsFor(view: View, names: readonly string[], besides: string | undefined): readonly Node[] {
-  const load = ({ id }: Node): number => [...view.tasksOfNode(id)].filter(isMeantToRun).length
+/** The nodes that could take the data, those with the fewest tasks first. A planned move counts as a task. */
+export function targetsFor(
+  view: View,
+  names: readonly string[],
+  besides: string | undefined,
+  planned: readonly Pick<TransferPlan, 'to'>[] = [],
+): readonly Node[] {
+  const load = ({ id }: Node): number =>
+    [...view.tasksOfNode(id)].filter(isMeantToRun).length + planned.filter(({ to }) => to.node === id).length
   const able = [...view.nodes()].filter((node) => node.id !== besides && absenceOf(node) === undefined)
   const loads = new Map(able.map((node) => [node, load(node)]))
   return able

@@ -7,6 +7,7 @@ import { isActive, type Transfer } from '../../../lib/model/transfer.js'
 import { runPlanner } from '../../../lib/orchestrator/index.js'
 import { refOf } from '../../../lib/orchestrator/volumes/plan-copies.js'
 import { planTransfers } from '../../../lib/orchestrator/volumes/plan-transfers.js'
+import { targetsFor } from '../../../lib/orchestrator/volumes/targets.js'
 import { opsAfterSetback, workOf } from '../../../lib/orchestrator/volumes/work.js'
 import type { Op } from '../../../lib/store/command.js'
 import { groupOf, sourcesWithData } from '../../../lib/store/nouns/transfer/queries.js'
@@ -168,4 +169,30 @@ t.test('under faults a move never has two writers, never starts a task on partia
     }
   }
   for (const each of ['switched', 'dropped source', 'dropped partial']) t.ok(seen.has(each), each)
+})
+
+t.test('a move deletes the volumes that it leaves, and keeps the directories', async (t) => {
+  for (const sources of [['aa', '/srv/bb'], ['/srv/bb']]) {
+    const { cluster } = clusterOfThree(5)
+    const { tables } = cluster
+    cluster.service('db', mounting(1, sources))
+    cluster.settle()
+    const from = tables.node(homeOf(tables, '/srv/bb@db.1')?.node ?? '')
+    const names = groupOf(tables, ['/srv/bb@db.1'], from?.id ?? '')
+    const [to, other] = targetsFor(tables, names, from?.id)
+    assert(from && to)
+    t.equal(targetsFor(tables, names, from.id, [{ to: refOf(to) }])[0], other, 'a second move of a drain takes another node')
+    const parts = sourcesWithData(tables, names).map((source) => ({ source }))
+    cluster.apply({ op: 'transfer.begin', id: 'm', kind: 'move', names, parts, from: refOf(from), to: refOf(to) })
+    cluster.apply({ op: 'transfer.step', id: 'm', from: 'preparing', to: 'stopping' })
+    for (let round = 0; round < 10; round++) {
+      const { phase, pass = 0 } = tables.transfer('m') ?? {}
+      if (phase === 'syncing') cluster.apply({ op: 'transfer.finish', id: 'm', pass, marks: {} })
+      for (const op of runPlanner(planTransfers, tables, cluster.nowMs).ops) cluster.apply(op)
+      cluster.settle()
+      cluster.nowMs += 5_000
+    }
+    const left = Array.from(tables.spares(), ({ kind, sources, isDropped }) => `${isDropped ? 'dropped' : kind} ${sources}`)
+    t.same(left.sort(), [...(sources.length > 1 ? ['dropped aa'] : []), 'replaced /srv/bb'])
+  }
 })

@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../base/errors.js'
 import { inNamespace } from '../../../model/namespace.js'
 import { isActive, isWithin, overlaps, sharesName, type Transfer, type TransferPlan } from '../../../model/transfer.js'
-import { dataWords, sourceOf } from '../../../model/volume.js'
+import { dataWords, isPath, sourceOf } from '../../../model/volume.js'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -154,6 +154,16 @@ export const transferOps = {
   'spare.tried': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
     const was = draft.tables.spare(id)
     if (was !== undefined) writeSpare(draft, { ...was, isTried: true })
+  }),
+  /** Drops the volumes of a move's source. Its directories wait for an operator, because the host's programs may use them too. */
+  'spare.release': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
+    const was = draft.tables.spare(id)
+    if (was?.kind !== 'source' || was.isDropped || isInUse(draft.tables, was)) return
+    const [paths, volumes] = [was.sources.filter(isPath), was.sources.filter((source) => !isPath(source))]
+    if (volumes.length > 0 || paths.length === 0) writeSpare(draft, { ...was, sources: volumes, isDropped: true })
+    if (paths.length === 0) return
+    const names = was.names.filter((name) => isPath(sourceOf(name)))
+    writeSpare(draft, { ...was, id: volumes.length > 0 ? `${id}-kept` : id, kind: 'replaced', names, sources: paths })
   }),
   /** Skipped if the spare copy is no longer of this kind, or is needed. What a task has been given since is only forgotten. */
   'spare.drop': operation({ level: 5, fields: { id: string, kind: string } }, (draft, { id, kind }) => {
