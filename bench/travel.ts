@@ -1,4 +1,7 @@
-/** How fast images and data travel between nodes. Needs root and the Debian packages of .ci/run. `--megabytes N` sets the image's size, and a volume has five times that. */
+/**
+ * How fast images and data travel between nodes. Needs root, the Debian packages of .ci/run, rsync and openssh-server.
+ * `--megabytes N` sets the image's size, and a volume has five times that.
+ */
 import { enterLab } from '../test/support/engine.js'
 import { machine, print, readArguments, rowsOrFault } from './report.js'
 import { imageRows } from './travel/images.js'
