@@ -1,7 +1,8 @@
 import '../support/short-watch.js'
-import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
+import { groupsOf, otherCheckoutsOf } from '../../lib/client/files/travel.js'
 import type { JobRun, StackEvent } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
@@ -83,4 +84,63 @@ secrets: { key: { file: ./key.txt } }`
   await t.rejects(stacks.deploy(source), { code: 'ERR_SKEIN_TOO_LARGE', message: /more than 1 GiB.*\.skeinignore/ })
   await stacks.remove('s')
   await eventually('all folders are removed', async () => readdirSync(code).join() === 'written')
+})
+
+t.test('a deploy from another checkout hides neither data nor sent files', async (t) => {
+  const peer = await startPeer(t, {})
+  const root = freshDir(t)
+  const checkOut = (name: string, mounts: Readonly<Record<string, string>>, files = {}) => {
+    const lines = Object.entries(mounts).map(
+      ([service, mount]) => `  ${service}: { image: app, scale: 0, volumes: ['${mount}'] }`,
+    )
+    write(join(root, name), { 'compose.yaml': `services:\n${lines.join('\n')}`, ...files })
+    return { name: 's', file: join(root, name, 'compose.yaml') }
+  }
+  const mountsIn = async (cluster: Pick<typeof peer, 'services'>) =>
+    (await cluster.services.list()).items
+      .toSorted((a, b) => a.name.localeCompare(b.name))
+      .map(({ spec }) => spec.task.mounts?.[0])
+  const mounts = { db: './data:/data', web: './dist:/site:ro' }
+  const built = { 'dist/page': 'one' }
+  await peer.stacks.deploy(checkOut('first', mounts, built))
+  write(root, { 'first/data/rows': 'r' })
+
+  await t.rejects(peer.stacks.deploy(checkOut('unbuilt', mounts)), { message: /s_web: .*dist does not exist, but the running/ })
+  t.match(await peer.stacks.plan(checkOut('bare', mounts, built)), { hasChanges: false })
+  const more = { ...mounts, logs: './data/logs:/logs:ro' }
+  await peer.stacks.deploy(checkOut('seeded', more, { ...built, 'data/seed': 's' }))
+  const below = (name: string) => [
+    { source: join(root, name, 'data') },
+    { source: join(root, name, 'data/logs') },
+    { type: 'files' },
+  ]
+  t.match(await mountsIn(peer), below('first'))
+  renameSync(join(root, 'first'), join(root, 'moved'))
+  await peer.stacks.deploy(checkOut('moved', more))
+  t.match(await mountsIn(peer), below('moved'), 'the path follows data that was moved on the node')
+
+  await peer.namespaces.create({ name: 'team' })
+  const team = peer.namespace('team')
+  const shared = { backup: './data:/data:ro', db: './data:/data' }
+  const volume = { type: 'volume', source: 's_dir.data' }
+  for (const files of [{}, { 'data/seed': 's' }]) {
+    await team.stacks.deploy(checkOut('team', shared, files))
+    t.match(await mountsIn(team), [
+      { ...volume, readOnly: true },
+      { ...volume, readOnly: undefined },
+    ])
+  }
+})
+
+t.test('the data of a removed stack is found from another checkout', async (t) => {
+  const mount = { type: 'bind', source: '/new/data', target: '/data', createSource: true } as const
+  const specs = [{ name: 's_db', task: { image: 'app', mounts: [mount] } }]
+  const [group] = groupsOf('s', [{ service: 's_db', path: mount.source, name: 'data', target: mount.target }], specs)
+  const cases = [
+    [['/old/data@s_db.1', '/old/data@s_db.2'], ['/old/data']],
+    [['/old/data@s_db.1', '/new/data@s_db.1'], []],
+    [['/old/data@s_db.1', '/skein-files/s/data@s_db.1'], []],
+    [['/old/data@other_db.1', '/old/metadata@s_db.1'], []],
+  ] as const
+  for (const [bound, found] of cases) t.same(group && otherCheckoutsOf(group, { specs, running: [], bound }), found, bound.join())
 })

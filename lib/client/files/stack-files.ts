@@ -1,6 +1,7 @@
 /** The files of a deploy: reads what travels, and puts the digests into the specs. Only `sendFiles` sends anything. */
-import { existsSync, statSync } from 'node:fs'
-import { relative, sep } from 'node:path'
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join, relative, sep } from 'node:path'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Stack, StackPath } from '../../compose/loaded-stack.js'
 import type { PlannedFiles, StackEvent } from '../../contract/stacks.js'
@@ -12,7 +13,19 @@ import { namedSourceOf } from '../../model/volume.js'
 import type { Workflow } from '../workflow.js'
 import { type Parcel, readParcel, sendParcel, withRemedy } from './parcel.js'
 import { ignoreRemedy, withCode } from './spec-files.js'
-import { groupsOf, isInside, isOnNode, type PathGroup, routeOf, type Surroundings, sentBefore, writablePaths } from './travel.js'
+import {
+  groupsOf,
+  isBound,
+  isInside,
+  isInVolume,
+  isOnNode,
+  otherCheckoutsOf,
+  type PathGroup,
+  routeOf,
+  type Surroundings,
+  sentBefore,
+  writablePaths,
+} from './travel.js'
 
 export interface StackFiles {
   readonly services: readonly ServiceSpec[]
@@ -59,6 +72,8 @@ class FilesPlan {
   readonly #specs: Map<string, ServiceSpec>
   readonly #sent = new Map<string, Sent>()
   readonly #read: { readonly path: string; readonly services: readonly string[]; readonly parcel: Parcel }[] = []
+  /** The nodes' paths that stand in for paths of this checkout. */
+  readonly #kept = new Map<string, string>()
   readonly #staying: PlannedFiles[] = []
 
   constructor(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]) {
@@ -79,12 +94,15 @@ class FilesPlan {
     for (const group of groups) {
       const sent = await this.#sentOf(group, around)
       this.#warnOfLeftData(group, sent, around)
-      if (sent === undefined) continue
+      if (sent === undefined) {
+        await this.#keepPathOnNodes(group, around)
+        continue
+      }
       this.#sent.set(group.path, sent)
       for (const { service, mount } of group.uses) {
         const { target, readOnly, shared } = mount
         const files: Mount = { type: 'files', ...sent, target, ...(readOnly && { readOnly }), ...(shared && { shared }) }
-        this.#change(service, (task) => ({ ...task, mounts: task.mounts?.map((each) => (each === mount ? files : each)) ?? [] }))
+        this.#replaceMount(service, mount, files)
       }
     }
   }
@@ -142,7 +160,7 @@ class FilesPlan {
   async #packed(group: PathGroup, around: Surroundings): Promise<Sent | undefined> {
     const { path, source, send, copy, uses, isWritten } = group
     const before = sentBefore(group, around.running)
-    const hasCopy = isWritten && (before?.copy === copy || around.bound.has(copyPathOf(copy)))
+    const hasCopy = isWritten && (before?.copy === copy || isBound(copyPathOf(copy), around.bound))
     const asItIs = { source, copy, ...(before?.digest !== undefined && { digest: before.digest }) }
     let parcel: Parcel | undefined
     try {
@@ -160,6 +178,11 @@ class FilesPlan {
     if (hasCopy && (parcel === undefined || parcel.isEmpty)) return asItIs
     const services = [...new Set(uses.map(({ service }) => service))]
     if (parcel === undefined && send === true) throw this.#missing(services.join(', '), path, 'x-skein-send')
+    if (parcel === undefined && before !== undefined) {
+      const remedy = "bring it back, or mount the node's own path with `x-skein-send: false`"
+      const words = `${services.join(', ')}: ${path} does not exist, but the running version was sent from ${source}; ${remedy}; nothing was changed`
+      throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: this.#stack.file })
+    }
     if (parcel === undefined) return undefined
     this.#read.push({ path: source, services, parcel })
     if (isWritten && !hasCopy) {
@@ -178,11 +201,36 @@ class FilesPlan {
       const where = `stays in the volume ${copyPathOf(copy)}, which they no longer mount (skein volume ls)`
       this.#say('warn', `what tasks have written to ${source} ${where}`)
     }
-    if (sent !== undefined && group.isWritten && isOnNode(group, around))
-      this.#say(
-        'warn',
-        `what tasks have written to ${path} on their nodes stays there; they now get a copy of this machine's ${source}`,
-      )
+    if (sent === undefined || !group.isWritten || !isOnNode(group, around)) return
+    const [earlier = path] = otherCheckoutsOf(group, around)
+    const place = isInVolume(group, around) ? `the volume ${group.volume}` : `${earlier} on their nodes`
+    this.#say('warn', `what tasks have written to ${place} stays there; they now get a copy of this machine's ${source}`)
+  }
+
+  /** A relative path starts at the checkout. Tasks must not lose sight of their data because a deploy is typed in another one. */
+  async #keepPathOnNodes(group: PathGroup, around: Surroundings): Promise<void> {
+    const { path, source, uses } = group
+    const [earlier, ...more] = otherCheckoutsOf(group, around)
+    const outer = [...this.#kept].findLast(([each]) => isInside(path, each))
+    let kept = outer && join(outer[1], relative(outer[0], path))
+    if (more.length > 0) {
+      this.#say('warn', `${source} is now ${path}; what tasks have written to ${[earlier, ...more].join(' and ')} stays there`)
+    } else if (earlier !== undefined && !(await this.#hasMoved(earlier, path))) {
+      kept = earlier
+      this.#say('note', `${source} stays ${earlier} on the nodes, where its data is; for another place, write an absolute path`)
+    }
+    if (kept === undefined) return
+    this.#kept.set(path, kept)
+    for (const { service, mount } of uses) this.#replaceMount(service, mount, { ...mount, source: kept })
+  }
+
+  /** True if the data is on this very host, and the new path leads to it: the checkout was moved, or both paths are links. */
+  async #hasMoved(from: string, to: string): Promise<boolean> {
+    if (!holdsData(to) || (holdsData(from) && realpathSync(from) !== realpathSync(to))) return false
+    const { cluster, call } = this.#flow
+    const here = (await cluster.nodes.list(call)).items.filter(({ description }) => description?.hostname === hostname())
+    const bindings = (await cluster.volumes.list(call)).items.filter(({ name }) => namedSourceOf(name) === from)
+    return here.length > 0 && bindings.every(({ node }) => here.some(({ id }) => id === node))
   }
 
   #stay({ path, source, uses, files }: PathGroup, why: string, remark?: 'note' | 'warn'): undefined {
@@ -210,12 +258,12 @@ class FilesPlan {
   }
 
   /** Only a writable path that no service mounts can have data of which the specs do not tell. */
-  async #boundPaths(groups: readonly PathGroup[]): Promise<ReadonlySet<string>> {
-    const around = { specs: [], running: this.#running, bound: new Set<string>() }
+  async #boundPaths(groups: readonly PathGroup[]): Promise<readonly string[]> {
+    const around = { specs: [], running: this.#running, bound: [] }
     const isNew = (group: PathGroup): boolean => !isOnNode(group, around) && sentBefore(group, this.#running)?.copy === undefined
-    if (!groups.some((group) => group.isWritten && group.send !== false && isNew(group))) return new Set()
+    if (!groups.some((group) => group.isWritten && isNew(group))) return []
     const { items } = await this.#flow.cluster.volumes.list(this.#flow.call)
-    return new Set(items.map(({ name }) => namedSourceOf(name)))
+    return items.map(({ name }) => name)
   }
 
   /** A new cluster raises its level by itself, and a write waits for that. */
@@ -225,6 +273,10 @@ class FilesPlan {
     if (level >= filesLevel) return false
     const finding = findLevel({ level }, (await cluster.nodes.list(call)).items)
     return finding.type === 'stay' && !finding.because.every(({ why }) => why === 'unknown')
+  }
+
+  #replaceMount(service: string, old: Mount, next: Mount): void {
+    this.#change(service, (task) => ({ ...task, mounts: task.mounts?.map((each) => (each === old ? next : each)) ?? [] }))
   }
 
   #change(service: string, change: (task: ServiceSpec['task']) => ServiceSpec['task']): void {
@@ -240,6 +292,15 @@ class FilesPlan {
   #missing(service: string, path: string, key: string): SkeinError {
     const words = `${service}: ${path} does not exist, and \`${key}\` asks to send it; nothing was changed`
     return new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: this.#stack.file })
+  }
+}
+
+/** A file counts, and so does a directory that only its owner may read. */
+function holdsData(path: string): boolean {
+  try {
+    return readdirSync(path).length > 0
+  } catch {
+    return existsSync(path)
   }
 }
 

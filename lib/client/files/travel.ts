@@ -1,9 +1,10 @@
 /** Decides which mounted paths of a stack travel, before any of them is read. Pure. */
 import { relative, sep } from 'node:path'
 import type { StackPath } from '../../compose/loaded-stack.js'
-import { copyNameOf } from '../../model/files.js'
-import type { BindMount, FilesMount } from '../../model/mount.js'
+import { copyNameOf, copyPathOf, isCopyPath } from '../../model/files.js'
+import type { BindMount, FilesMount, Mount } from '../../model/mount.js'
 import type { ServiceSpec } from '../../model/service.js'
+import { isPath, namedSourceOf } from '../../model/volume.js'
 
 /** One mount of one service. */
 export interface PathUse extends StackPath {
@@ -27,8 +28,8 @@ export interface Surroundings {
   readonly specs: readonly ServiceSpec[]
   /** The specs of the cluster's services. */
   readonly running: readonly ServiceSpec[]
-  /** The paths and volumes that are bound to a node. */
-  readonly bound: ReadonlySet<string>
+  /** The names of the cluster's volumes and bound paths. */
+  readonly bound: readonly string[]
 }
 
 export type Route =
@@ -81,21 +82,50 @@ export function routeOf(group: PathGroup, around: Surroundings): Route {
 }
 
 /** A binding counts too, because the data of a removed stack is still on its node. */
-export function isOnNode(group: PathGroup, { running, bound }: Surroundings): boolean {
-  const { path, name, uses, volume } = group
-  const isMounted = running.some((spec) =>
-    spec.task.mounts?.some((mount) => {
-      if (mount.type !== 'bind') return mount.type === 'volume' && mount.source === volume
-      // The last deploy may have been typed in another checkout.
-      const isSameUse = uses.some(({ service, target }) => service === spec.name && target === mount.target)
-      const tail = name.replace(/^(?:\.\.?(?:\/|$))+/, '')
-      return (
-        mount.source === path || (isSameUse && mount.createSource === true && (tail === '' || mount.source.endsWith(`/${tail}`)))
-      )
-    }),
+export function isOnNode(group: PathGroup, around: Surroundings): boolean {
+  const { path } = group
+  const { running, bound } = around
+  const isMounted = mountsOf(running).some((mount) => mount.type === 'bind' && mount.source === path)
+  const isThere = isMounted || isBound(path, bound) || isInVolume(group, around) || pathsInUse(group, around).length > 0
+  return isThere && sentBefore(group, running) === undefined
+}
+
+export function isInVolume({ volume }: PathGroup, { running, bound }: Surroundings): boolean {
+  return isBound(volume, bound) || mountsOf(running).some((mount) => mount.type === 'volume' && mount.source === volume)
+}
+
+export function isBound(source: string, bound: Surroundings['bound']): boolean {
+  return bound.some((name) => namedSourceOf(name) === source)
+}
+
+/** Where the nodes have the data of a writable path, if it was first deployed from another checkout. */
+export function otherCheckoutsOf(group: PathGroup, around: Surroundings): readonly string[] {
+  if (!group.isWritten || group.files !== undefined || tailOf(group) === '') return []
+  const paths = pathsInUse(group, around)
+  return paths.includes(group.path) ? [] : paths
+}
+
+/** The nodes' paths that end like this one, and that its services mount at the same place, or else have left behind. */
+function pathsInUse(group: PathGroup, { running, bound }: Surroundings): readonly string[] {
+  const { uses, copy } = group
+  const tail = tailOf(group)
+  const mounted = uses.flatMap(({ service, target }) =>
+    mountsOf(running.filter(({ name }) => name === service)).filter((mount) => mount.target === target),
   )
-  const isSent = sentBefore(group, running) !== undefined
-  return !isSent && (isMounted || bound.has(path) || bound.has(volume))
+  const isOwn = (name: string): boolean =>
+    isPath(name) && !isCopyPath(name) && uses.some(({ service }) => name.replace(/\.\d+$/, '').endsWith(`@${service}`))
+  const left = tail === '' || isBound(copyPathOf(copy), bound) ? [] : bound.filter(isOwn).map(namedSourceOf)
+  const paths =
+    mounted.length === 0 ? left : mounted.flatMap((mount) => (mount.type === 'bind' && mount.createSource ? mount.source : []))
+  return [...new Set(paths.filter((path) => tail === '' || path.endsWith(`/${tail}`)))]
+}
+
+function tailOf({ name }: PathGroup): string {
+  return name.replace(/^(?:\.\.?(?:\/|$))+/, '')
+}
+
+function mountsOf(specs: readonly ServiceSpec[]): readonly Mount[] {
+  return specs.flatMap(({ task }) => task.mounts ?? [])
 }
 
 /** The mount under which the cluster's services have the path as sent files. One with a copy comes first. */

@@ -13,7 +13,7 @@ import { defaultNamespace, type InNamespace } from '../../model/namespace.js'
 import type { PayloadKind } from '../../model/payload.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { refuseObjections } from '../../model/wall.js'
-import { dataVolumeOf } from '../files/travel.js'
+import { dataVolumeOf, writablePaths } from '../files/travel.js'
 import type { Workflow } from '../workflow.js'
 import type { PayloadPlan } from './payloads.js'
 
@@ -91,21 +91,23 @@ function earlierValues(kind: PayloadKind, { spare, outdated }: PayloadPlan): str
 }
 
 /**
- * A namespace has no directories on the nodes. A writable directory below the stack's own, such as `./data`, becomes a volume.
- * That does not depend on `host-paths`, so opening the group moves no data.
+ * A namespace has no directories on the nodes. A writable directory below the stack's own, such as `./data`, becomes a volume,
+ * also for the services that only read it. That does not depend on `host-paths`, so opening the group moves no data.
  */
 export function withDataInVolumes(flow: Workflow, stack: Stack, spec: ServiceSpec, current: readonly Service[]): ServiceSpec {
   const was = current.find(({ name }) => name === spec.name)?.spec
   const dir = originOf(stack)?.dir ?? dirname(stack.file)
+  const written = writablePaths(stack.services)
   const moved = (mount: Mount): Mount => {
-    if (mount.type !== 'bind' || !mount.createSource || mount.readOnly) return mount
+    if (mount.type !== 'bind' || !mount.createSource || !written.includes(mount.source)) return mount
     const path = relative(dir, mount.source)
     if (!/^(?!\.\.(?:\/|$))[-\w./]+$/.test(path)) return mount
     const source = dataVolumeOf(stack.name, path)
     const isNew = !was?.task.mounts?.some((other) => other.type === 'volume' && other.source === source)
     if (isNew) flow.note('volume', `${spec.name}: in a namespace, ./${path} is kept in the volume ${source}`)
     const labels = { [namespaceLabel]: stack.name }
-    return { type: 'volume', source, target: mount.target, labels, ...(mount.shared && { shared: true }) }
+    const { target, readOnly, shared } = mount
+    return { type: 'volume', source, target, labels, ...(readOnly && { readOnly }), ...(shared && { shared }) }
   }
   const { mounts } = spec.task
   return mounts === undefined ? spec : { ...spec, task: { ...spec.task, mounts: mounts.map(moved) } }
