@@ -1,4 +1,6 @@
 /** The flags of `skein up` that concern the Docker engine. */
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
 import type { Command } from 'commander'
 import { SkeinError } from '../base/errors.js'
 import type { PeerOptions } from '../peer/options.js'
@@ -41,6 +43,8 @@ export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: st
     const option = allowPrivileged ? '--allow-privileged' : addressPools ? '--address-pool' : '--credential-helper'
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option} needs a Docker engine; name its socket with --docker`, { option })
   }
+  const helpers = credentialHelper?.map(helperOf)
+  for (const helper of helpers ?? []) warnOfMissingHelper(world, helper)
   const [{ dockerDriver }, { defaultDrivers }] = await Promise.all([import('../drivers/index.js'), import('../peer/options.js')])
   return {
     drivers: [
@@ -49,10 +53,17 @@ export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: st
         socket,
         allowPrivileged,
         ...(addressPools && { addressPools }),
-        ...(credentialHelper && { credentialHelpers: Object.fromEntries(credentialHelper.map(helperOf)) }),
+        ...(helpers && { credentialHelpers: Object.fromEntries(helpers) }),
       }),
     ],
   }
+}
+
+/** Otherwise the mistake would first show in a failover. */
+function warnOfMissingHelper({ env, stderr }: CliWorld, [registry, name]: readonly [string, string]): void {
+  const program = `docker-credential-${name}`
+  if (!(env.PATH ?? '').split(delimiter).some((dir) => existsSync(join(dir, program))))
+    stderr.write(`warning: ${program} is not on the PATH; this node cannot pull from ${registry} until you install it\n`)
 }
 
 function helperOf(given: string): readonly [string, string] {

@@ -290,3 +290,13 @@ t.test('wrong flags exit 2 wherever they are detected, including an empty --dir'
   t.equal(await run(world, 'up --dir d --managers 0'), 2)
   t.equal(await run(peerWorld().world, 'up --dir', ''), 2)
 })
+
+t.test('up warns of a credential helper that is not installed', async (t) => {
+  const { world, ready } = peerWorld({}, { env: { PATH: t.testdir({ 'docker-credential-there': '' }) } })
+  const code = run(world, 'up --docker /engine.sock --credential-helper a.test=there --credential-helper b.test=typo')
+  await ready
+  world.signal('SIGTERM')
+  t.equal(await code, 0)
+  t.match(world.err(), 'warning: docker-credential-typo is not on the PATH; this node cannot pull from b.test')
+  t.notMatch(world.err(), 'docker-credential-there')
+})
