@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import t from 'tap'
 import { groupsOf, otherCheckoutsOf } from '../../lib/client/files/travel.js'
 import type { JobRun, StackEvent } from '../../lib/index.js'
+import { filesVolumeOf } from '../../lib/model/files.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(120_000)
@@ -140,6 +141,7 @@ t.test('the data of a removed stack is found from another checkout', async (t) =
     [['/old/data@s_db.1', '/old/data@s_db.2'], ['/old/data']],
     [['/old/data@s_db.1', '/new/data@s_db.1'], []],
     [['/old/data@s_db.1', '/skein-files/s/data@s_db.1'], []],
+    [['/old/data@s_db.1', filesVolumeOf({}, '/skein-files/s/data')], []],
     [['/old/data@other_db.1', '/old/metadata@s_db.1'], []],
   ] as const
   for (const [bound, found] of cases) t.same(group && otherCheckoutsOf(group, { specs, running: [], bound }), found, bound.join())

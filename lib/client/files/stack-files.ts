@@ -15,7 +15,7 @@ import { type Parcel, readParcel, sendParcel, withRemedy } from './parcel.js'
 import { ignoreRemedy, withCode } from './spec-files.js'
 import {
   groupsOf,
-  isBound,
+  isCopied,
   isInside,
   isInVolume,
   isOnNode,
@@ -160,7 +160,7 @@ class FilesPlan {
   async #packed(group: PathGroup, around: Surroundings): Promise<Sent | undefined> {
     const { path, source, send, copy, uses, isWritten } = group
     const before = sentBefore(group, around.running)
-    const hasCopy = isWritten && (before?.copy === copy || isBound(copyPathOf(copy), around.bound))
+    const hasCopy = isWritten && (before?.copy === copy || isCopied(group, around))
     const asItIs = { source, copy, ...(before?.digest !== undefined && { digest: before.digest }) }
     let parcel: Parcel | undefined
     try {
@@ -213,9 +213,10 @@ class FilesPlan {
     const [earlier, ...more] = otherCheckoutsOf(group, around)
     const outer = [...this.#kept].findLast(([each]) => isInside(path, each))
     let kept = outer && join(outer[1], relative(outer[0], path))
-    if (more.length > 0) {
-      this.#say('warn', `${source} is now ${path}; what tasks have written to ${[earlier, ...more].join(' and ')} stays there`)
-    } else if (earlier !== undefined && !(await this.#hasMoved(earlier, path))) {
+    if (earlier !== undefined && (more.length > 0 || (await this.#hasMoved(earlier, path)))) {
+      const left = [earlier, ...more].join(' or ')
+      this.#say('warn', `${source} is now ${path} on the nodes; the tasks do not see data that is still in ${left}`)
+    } else if (earlier !== undefined) {
       kept = earlier
       this.#say('note', `${source} stays ${earlier} on the nodes, where its data is; for another place, write an absolute path`)
     }

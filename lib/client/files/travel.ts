@@ -1,7 +1,7 @@
 /** Decides which mounted paths of a stack travel, before any of them is read. Pure. */
 import { relative, sep } from 'node:path'
 import type { StackPath } from '../../compose/loaded-stack.js'
-import { copyNameOf, copyPathOf, isCopyPath } from '../../model/files.js'
+import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from '../../model/files.js'
 import type { BindMount, FilesMount, Mount } from '../../model/mount.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { isPath, namedSourceOf } from '../../model/volume.js'
@@ -94,7 +94,12 @@ export function isInVolume({ volume }: PathGroup, { running, bound }: Surroundin
   return isBound(volume, bound) || mountsOf(running).some((mount) => mount.type === 'volume' && mount.source === volume)
 }
 
-export function isBound(source: string, bound: Surroundings['bound']): boolean {
+/** The copy of a global service is bound to no node, and is listed as the engine's volume. */
+export function isCopied({ copy }: PathGroup, { bound }: Surroundings): boolean {
+  return isBound(copyPathOf(copy), bound) || isBound(filesVolumeOf({}, copyPathOf(copy)), bound)
+}
+
+function isBound(source: string, bound: Surroundings['bound']): boolean {
   return bound.some((name) => namedSourceOf(name) === source)
 }
 
@@ -106,15 +111,16 @@ export function otherCheckoutsOf(group: PathGroup, around: Surroundings): readon
 }
 
 /** The nodes' paths that end like this one, and that its services mount at the same place, or else have left behind. */
-function pathsInUse(group: PathGroup, { running, bound }: Surroundings): readonly string[] {
-  const { uses, copy } = group
+function pathsInUse(group: PathGroup, around: Surroundings): readonly string[] {
+  const { uses } = group
+  const { running, bound } = around
   const tail = tailOf(group)
   const mounted = uses.flatMap(({ service, target }) =>
     mountsOf(running.filter(({ name }) => name === service)).filter((mount) => mount.target === target),
   )
   const isOwn = (name: string): boolean =>
     isPath(name) && !isCopyPath(name) && uses.some(({ service }) => name.replace(/\.\d+$/, '').endsWith(`@${service}`))
-  const left = tail === '' || isBound(copyPathOf(copy), bound) ? [] : bound.filter(isOwn).map(namedSourceOf)
+  const left = tail === '' || isCopied(group, around) ? [] : bound.filter(isOwn).map(namedSourceOf)
   const paths =
     mounted.length === 0 ? left : mounted.flatMap((mount) => (mount.type === 'bind' && mount.createSource ? mount.source : []))
   return [...new Set(paths.filter((path) => tail === '' || path.endsWith(`/${tail}`)))]
