@@ -12,6 +12,9 @@ export async function moveData(operator: Operator, service: 'db' | 'cache'): Pro
   const to = hostNames[(hostNames.indexOf(homes[errand] ?? 'h1') + 1) % hostNames.length] ?? 'h1'
   const { items = [] } = (await operator.read<{ items: { name: string; services: string[] }[] }>('volume', 'ls')) ?? {}
   const { name = database } = items.find(({ services }) => services.includes(`shop_${service}`)) ?? {}
+  // A directory that an earlier move has left on the target is in the way.
+  const copies = await operator.read<{ items: { id: string; kind: string }[] }>('volume', 'copies')
+  for (const { id, kind } of copies?.items ?? []) if (kind === 'replaced') await operator.skein(['volume', 'discard', id])
   targets[errand] = to
   const repaired = judge.disturb(service === 'db' ? 'database' : 'cache')
   const output = await operator.skein(['volume', 'move', name, '--to', to])

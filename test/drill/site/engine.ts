@@ -4,7 +4,7 @@ import { buffer } from 'node:stream/consumers'
 
 export interface Container {
   readonly id: string
-  /** The service's name in the Compose file. */
+  /** The service's name in the Compose file, after its namespace if it has one. */
   readonly service: string
   readonly isRunning: boolean
   readonly labels: Readonly<Record<string, string>>
@@ -32,7 +32,9 @@ export class Engine {
   async containers(): Promise<readonly Container[] | undefined> {
     return (await this.get<Listed[]>('/containers/json?all=1'))?.map(({ Id, State, Labels }) => ({
       id: Id.slice(0, 12),
-      service: Labels['skein.service.name']?.replace(/^shop_/, '') ?? 'unknown',
+      service: [Labels['skein.namespace'], Labels['skein.service.name']?.replace(/^shop_/, '') ?? 'unknown']
+        .filter(Boolean)
+        .join('/'),
       isRunning: State === 'running',
       labels: Labels,
     }))
