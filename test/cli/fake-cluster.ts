@@ -207,7 +207,7 @@ function plainCalls(state: FakeState): PlainCalls {
     access: { create: needsPeers, list: needsPeers, revoke: needsPeers },
     audit: needsPeers,
     namespaces: {
-      check: needsPeers,
+      check: async () => tooOld(),
       create: needsPeers,
       get: needsPeers,
       list: needsPeers,

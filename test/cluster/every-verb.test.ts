@@ -18,7 +18,10 @@ const [viewer, coordinator, deployer, admin] = keyRoles
 
 /** The table of docs/guides/access.md, written down apart from the declarations. The first match counts. */
 const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s admin' | 'no key'])[] = [
-  [/^(images\.(credentials|progress)|volumes\.(admit|confirm)|files\.report|blobs\.locate|access\.used|audit\.report)$/, 'no key'],
+  [
+    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|files\.report|blobs\.locate|access\.used|audit\.report)$/,
+    'no key',
+  ],
   [/^(volumes\.evacuate|blobs\.check)$/, 'the cluster’s admin'],
   [/^(status|watch|namespaces\.(get|list))$/, keyRoles],
   [
