@@ -82,8 +82,9 @@ export class Disk {
     )
   }
 
+  /** Synced, because a later power cut would otherwise fill the disk again, for good. */
   async free(): Promise<void> {
-    await this.#run('rm -f "$1/filling"')
+    await this.#run('rm -f "$1/filling" && sync "$1"')
   }
 
   /** Discards unflushed writes. The machine's processes must have exited. */

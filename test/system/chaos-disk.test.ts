@@ -20,7 +20,10 @@ t.test('a power cut keeps what was synced and loses what was not; a full disk ta
 
   await disk.fill(50_000)
   t.throws(() => sh('head -c 2000000 /dev/zero >more && sync more'), 'no room')
+  sh('sync filling .')
   await disk.free()
+  await disk.loseUnsynced()
+  t.notMatch(sh('ls'), 'filling', 'a power cut does not fill the disk again')
   sh('head -c 2000000 /dev/zero >more && sync more')
   await disk.format()
   t.equal(sh('ls -A'), 'lost+found', 'a new disk')

@@ -167,12 +167,13 @@ t.test('a tenant runs and builds on only the images that it built or may pull', 
 
   const pin = (await north.services.get('built')).spec.task.localImage
   const { Id } = await one.docker.getImage(`${closed.address}/secret@${digest}`).inspect()
+  const stolen = serving('stolen', { image: 'local:1', ...(pin && { localImage: pin }) })
+  await t.rejects(south.services.create(stolen), { message: /was not sent to this namespace/ })
   const foreign = [
     { image: secret },
     { image: `${secret}@${digest}` },
     { image: `${open.address}/busybox@${Id}` },
     { image: pushed.image },
-    { image: 'local:1', ...(pin && { localImage: pin }) },
     { image: 'local:1', localImage: { name: 'local:1', ids: { one: before } } },
   ]
   for (const [at, task] of foreign.entries())
