@@ -95,7 +95,7 @@ export async function moveRows(lab: Lab, megabytes: number, runs: number): Promi
     await moved
     const extraMb = Math.max(...residentMb('VmHWM').map((peak, index) => peak - (before[index] ?? 0)))
     return [
-      timesRival(`moving ${megabytes} MB, s`, median(own), median(rival), 2, 'less'),
+      timesRival(`moving ${megabytes} MB, s`, Number(median(own).toFixed(2)), Number(median(rival).toFixed(2)), 2, 'less'),
       atMost(`a PostgreSQL of ${megabytes} MB is away during its move`, Number(awaySeconds.toFixed(1)), 15, 's'),
       atMost('moves: extra memory of a peer', Math.round(extraMb), 100, 'MB'),
       atMost('moves: elections', (await cluster.clusterStatus()).term - term, 0, ''),
