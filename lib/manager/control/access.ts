@@ -36,7 +36,7 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
         anchor: anchor.id,
         createdBy: nameOfCaller(view(), context),
         ...inNamespace(context.namespace),
-        reachesAll: role === 'admin' && isClusterWide(context),
+        reachesAll: role === 'admin' && context.isClusterWide === true,
         ...(expiresInMs !== undefined && { expiresAtMs: Math.ceil(world.clock.wallMs() + expiresInMs) }),
       }
       const first = view().keyAnchor(anchor.id) === undefined ? [{ op: 'access.anchor', ...anchor } as const] : []
@@ -60,13 +60,8 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
   }
 }
 
-/** True if the cluster's admin calls, and names no namespace. */
-function isClusterWide({ principal, isNamespaceNamed, seesAll }: CallContext): boolean {
-  return homeOf(principal) === undefined && (!isNamespaceNamed || seesAll === true)
-}
-
 function keysFor(view: View, context: CallContext): KeyRecord[] {
-  if (isClusterWide(context)) return [...view.accessKeys()]
+  if (context.isClusterWide) return [...view.accessKeys()]
   const keys = [...view.accessKeysIn(context.namespace)]
   return homeOf(context.principal) === undefined ? keys : keys.filter(({ reachesAll }) => !reachesAll)
 }

@@ -12,9 +12,9 @@ const pageEntries = 1_000
 
 export function auditHandlers(view: () => View, { submit }: Writer): Handlers<keyof typeof auditVerbs> {
   return {
-    'audit.list': async ({ after, sinceMs }, { principal, namespace, seesAll, isNamespaceNamed }) => {
+    'audit.list': async ({ after, sinceMs }, { principal, namespace, isClusterWide }) => {
       const isTenant = homeOf(principal) !== undefined
-      const only = isTenant || (isNamespaceNamed && !seesAll) ? namespace : undefined
+      const only = isClusterWide ? undefined : namespace
       // The entries of an earlier namespace of this name stay for the cluster's admin alone.
       const fromMs = Math.max(sinceMs, isTenant ? (view().namespace(namespace)?.createdAtMs ?? 0) : 0)
       const items: AuditEntry[] = []

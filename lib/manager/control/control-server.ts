@@ -15,7 +15,7 @@ import {
   unknownOutcome,
   type Verb,
 } from '../../contract/control.js'
-import type { Principal } from '../../contract/principal.js'
+import { homeOf, type Principal } from '../../contract/principal.js'
 import type { Status } from '../../contract/status.js'
 import { defaultNamespace, type Sight } from '../../model/namespace.js'
 import { refusalOfKey } from '../../store/nouns/access-key/queries.js'
@@ -162,7 +162,8 @@ export class ControlServer implements ControlCaller {
     const handler: typeof whole = censor === undefined ? whole : (...call) => whole(...call).then(censor)
     const sight = sightOf(principal, head.namespace, verb)
     const audit = this.audit.entryOfChange(verb, params, { principal, namespace: sight.namespace })
-    const context = { ...head, ...sight, principal, audit, isNamespaceNamed: head.namespace !== undefined }
+    const isClusterWide = sight.seesAll ?? (head.namespace === undefined && homeOf(principal) === undefined)
+    const context = { ...head, ...sight, principal, audit, isClusterWide }
     const handle = (own: CallContext) =>
       this.audit.before(verb, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
     if (sight.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)

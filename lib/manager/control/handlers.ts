@@ -8,8 +8,8 @@ import type { Sight } from '../../model/namespace.js'
 /** What a handler knows about its call. `within(view, context)` has the objects that the call may see. */
 export interface CallContext extends Sight {
   readonly principal: Principal
-  /** False if the call left the choice of its namespace to the cluster. */
-  readonly isNamespaceNamed?: boolean
+  /** The cluster's admin calls, and names no single namespace. */
+  readonly isClusterWide?: boolean
   /** Goes into each command of the call. */
   readonly audit?: AuditFacts | undefined
   /** Makes a retried write apply exactly once. */

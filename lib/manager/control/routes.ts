@@ -1,7 +1,6 @@
 /** The verbs that ask the nodes' proxies. They write nothing to the log. */
 
 import { SkeinError } from '../../base/errors.js'
-import { homeOf } from '../../contract/principal.js'
 import type { routeVerbs } from '../../contract/routes.js'
 import { isReachable } from '../../model/port.js'
 import { type Task, taskId } from '../../model/task.js'
@@ -29,8 +28,7 @@ export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeV
     },
     'routes.why': async ({ url, addresses }, given) => {
       // A URL names no namespace, so the cluster's admin follows it into any.
-      const isWide = given.isNamespaceNamed !== true && homeOf(given.principal) === undefined
-      const context: CallContext = isWide ? { ...given, seesAll: true } : given
+      const context: CallContext = given.isClusterWide ? { ...given, seesAll: true } : given
       const { walkUrl } = await import('../http/walk-url.js')
       const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) }, context)).text
       const steps = await walkUrl(
