@@ -79,8 +79,8 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
     async import(name, archive, o = {}) {
       refuseUnknown('volumes.import', o, ['to', 'force', 'outsideLinks', 'onProgress', 'onBytes'], sharedOptions)
       const step = { deadlineMs: stepMs, ...signalOf(o) }
-      const wish = { name, force: o.force ?? false, ...(o.to && { to: o.to }) }
-      const id = await call('volumes.upload', wish, step)
+      const destination = { name, force: o.force ?? false, ...(o.to && { to: o.to }) }
+      const id = await call('volumes.upload', destination, step)
       const picture = await Picture.of(changesIn(caller.stream('volumes.inventory', { id }, o.signal)))
       const changes = changesOfTar(await unzipped(archive, o.onBytes), picture, { allowsOutsideLinks: o.outsideLinks ?? false })
       let offset = 0
@@ -104,7 +104,7 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
         )
       }
       await call('volumes.feed', { id, offset, data: new Uint8Array() }, step)
-      return await wait(await call('volumes.restore', { ...wish, copy: id }, step), o)
+      return await wait(await call('volumes.restore', { ...destination, copy: id }, step), o)
     },
   }
 }

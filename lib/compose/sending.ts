@@ -28,9 +28,11 @@ export function noteBind(
   findings: Findings,
 ): boolean {
   const source = field.source.kind === 'map' ? entryOf(field.source, 'source')?.value : field.source
-  const wish = entryOf(field.source, 'x-skein-send')?.value
+  const setting = entryOf(field.source, 'x-skein-send')?.value
   const send =
-    wish === undefined || isNothing(wish) ? undefined : readFlag({ ...fieldAt(field, 'x-skein-send'), source: wish }, findings)
+    setting === undefined || isNothing(setting)
+      ? undefined
+      : readFlag({ ...fieldAt(field, 'x-skein-send'), source: setting }, findings)
   const files = context.enclosure && enclosedAt(mount.source, context.enclosure, field, findings)
   notes.set(mount, { isRelative: source?.kind === 'scalar' && !/^[/~]/.test(source.text), ...defined({ send, files }) })
   return files !== undefined && send !== false

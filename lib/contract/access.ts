@@ -15,7 +15,7 @@ export interface AccessKey extends Meta {
   readonly role: KeyRole
   /** `cluster` for an admin without a namespace. Any other key reaches only its own namespace. */
   readonly reach: 'cluster' | 'namespace'
-  /** Who created the key. */
+  /** The caller that created the key, named as in events. */
   readonly createdBy: string
   /** When the key ends. It stays in the list until it is revoked. */
   readonly expiresAt?: Date

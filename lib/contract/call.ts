@@ -36,7 +36,7 @@ export interface WaitingCall extends Call {
   readonly wait?: boolean
 }
 
-/** Who calls, and where. */
+/** The caller, and the namespace of the call. */
 export interface StreamHead {
   /** Set by the gate. A manager serves a call without it as a call of its own process. */
   readonly principal?: Principal | undefined

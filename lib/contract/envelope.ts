@@ -61,7 +61,7 @@ export function streamEnvelope(params: unknown, { principal, namespace }: Stream
   }
 }
 
-/** An earlier release has only `default`. It may ignore a wish for that, and must refuse any other namespace. */
+/** An earlier release has only `default`. That release may ignore the field for `default`, and must refuse any other namespace. */
 function where(namespace: string | undefined): object | undefined {
   if (namespace === undefined) return undefined
   return isFoundInEveryRelease(namespace) ? { 'namespace?': namespace } : { namespace }

@@ -27,7 +27,7 @@ export interface StackRelease {
   readonly number: number
   /** When the deploy began to write. */
   readonly at: Date
-  /** Who deployed, as in events. */
+  /** The caller that deployed, named as in events. */
   readonly by?: string
   /**
    * `interrupted`: the deploy ended before it had written everything. `superseded`: another change came before the outcome was

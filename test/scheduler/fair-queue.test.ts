@@ -6,14 +6,14 @@ import { gib, reserving, TenantCluster } from '../store/tenant-cluster.js'
 
 const placed = (cluster: TenantCluster, id: string): number => cluster.tasks(id).filter(({ node }) => node !== undefined).length
 
-type Wish = { readonly cpus: number; readonly gibibytes?: number; readonly weight?: number; readonly priority?: number }
+type Demand = { readonly cpus: number; readonly gibibytes?: number; readonly weight?: number; readonly priority?: number }
 
-/** Each wish is a namespace with many pending tasks. Then one node joins. */
-function contest(wishes: readonly Wish[], cpus: number, gibibytes: number, replicas = 30) {
+/** Each demand is a namespace with many pending tasks. Then one node joins. */
+function contest(demands: readonly Demand[], cpus: number, gibibytes: number, replicas = 30) {
   const cluster = new TenantCluster(
-    Object.fromEntries(wishes.map(({ weight = 1 }, at) => [`n${at}`, { weight, priorityMax: 5 }])),
+    Object.fromEntries(demands.map(({ weight = 1 }, at) => [`n${at}`, { weight, priorityMax: 5 }])),
   )
-  const ids = wishes.map(({ cpus, gibibytes, priority = 0 }, at) =>
+  const ids = demands.map(({ cpus, gibibytes, priority = 0 }, at) =>
     cluster.write(`n${at}/app${at}`, { ...reserving(replicas, cpus, gibibytes), priority }),
   )
   cluster.plan()
@@ -50,20 +50,20 @@ t.test('room goes by priority, then by weighted dominant share', async (t) => {
     ],
     ['small tasks use what a large task cannot', [{ cpus: 1 }, { cpus: 4, priority: 1 }], [1, 2]],
   ] as const
-  for (const [name, wishes, counts] of cases) t.strictSame(contest(wishes, 9, 18).counts, counts, name)
+  for (const [name, demands, counts] of cases) t.strictSame(contest(demands, 9, 18).counts, counts, name)
 })
 
 t.test('the result is that of handing out one task at a time', async (t) => {
-  const wish = fc.record({
+  const demand = fc.record({
     cpus: fc.integer({ min: 1, max: 9 }),
     gibibytes: fc.integer({ min: 0, max: 9 }),
     weight: fc.constantFrom(1, 2, 4),
     priority: fc.constantFrom(0, 0, 0, 1),
   })
-  const property = fc.property(fc.array(wish, { minLength: 2, maxLength: 4 }), (wishes) => {
+  const property = fc.property(fc.array(demand, { minLength: 2, maxLength: 4 }), (demands) => {
     // With these sizes all shares are exact, so ties are real ties. The line that was served last goes behind its equals.
     const free = { cpus: 32, gibibytes: 64 }
-    const lines = wishes.map((each) => ({ ...each, count: 0 }))
+    const lines = demands.map((each) => ({ ...each, count: 0 }))
     const share = ({ cpus, gibibytes, weight, count }: (typeof lines)[number]) =>
       (count * Math.max(cpus / 32, gibibytes / 64)) / weight
     for (let open = [...lines]; open.length > 0; ) {
@@ -76,12 +76,11 @@ t.test('the result is that of handing out one task at a time', async (t) => {
       open.push(line)
     }
     assert.deepEqual(
-      contest(wishes, 32, 64).counts,
+      contest(demands, 32, 64).counts,
       lines.map(({ count }) => count),
     )
   })
-  fc.assert(property, { seed: 1, numRuns: 60 })
-  t.pass()
+  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 60 }))
 })
 
 t.test('very many tasks are shared out in few turns, and spread evenly', async (t) => {

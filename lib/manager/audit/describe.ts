@@ -99,7 +99,7 @@ const notRefusals = new Set<string>([
   'ERR_SKEIN_VERSION_CONFLICT',
 ])
 
-/** The first word of a plain value. A user and password before an `@`, as in a mistyped registry, are left out. */
+/** A plain value as text; of a program, only the first word. A user and password before an `@`, as in a mistyped registry, are left out. */
 function textAt(root: unknown, path: string): string | undefined {
   let value = root
   for (const key of path.split('.'))
