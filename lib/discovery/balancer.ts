@@ -11,6 +11,8 @@ export interface Choice {
   readonly balance?: Balance | undefined
   /** The client's IP address, for the `source` policy. */
   readonly source?: string | undefined
+  /** The id of a task that is chosen as long as it takes traffic, whatever the policy. Any other id is ignored. */
+  readonly prefer?: string | undefined
 }
 
 /** Chooses among the ready tasks of a service. Tasks that failed just now, or whose node seems dead, are the last resort. */
@@ -34,9 +36,11 @@ export class Balancer {
   }
 
   /** @param tried Ids of tasks to leave out. */
-  pick({ service, balance, source = '' }: Choice, nowMs: number, tried?: ReadonlySet<string>): CatalogTask | undefined {
+  pick({ service, balance, source = '', prefer }: Choice, nowMs: number, tried?: ReadonlySet<string>): CatalogTask | undefined {
     const tasks = this.#candidates(service, nowMs, tried)
     if (tasks.length <= 1) return tasks[0]
+    const preferred = prefer === undefined ? undefined : tasks.find(({ id }) => id === prefer)
+    if (preferred !== undefined) return preferred
     if (balance === 'source') return bySource(tasks, source)
     return balance === 'round-robin' ? this.#nextInTurn(service, tasks) : this.#lessBusyOfTwo(tasks)
   }
