@@ -4,38 +4,26 @@ import {
   type IncomingMessage,
   type InformationEvent,
   type OutgoingHttpHeaders,
-  type ServerResponse,
   request as send,
 } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Duplex } from 'node:stream'
+import type { Duplex, Readable } from 'node:stream'
+import { messageOf } from '../../../base/errors.js'
 import type { Destination } from '../../destination.js'
 import type { Passage, ProxyContext } from '../context.js'
 import type { Connected } from '../dialer.js'
-import { reset, splice } from '../splice.js'
-import { httpLimits, reply } from './front.js'
+import { splice } from '../splice.js'
+import { httpLimits } from './front.js'
 import type { IdlePool } from './idle-pool.js'
-import {
-  endToEndHeaders,
-  expectsContinue,
-  hasBody,
-  headText,
-  isEventStream,
-  isSafe,
-  pairsOf,
-  requestTrailers,
-  wantsUpgrade,
-} from './messages.js'
+import { endToEndHeaders, expectsContinue, headText, isEventStream, isSafe, requestTrailers, wantsUpgrade } from './messages.js'
+import type { Visit } from './visit.js'
 
 export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'counters' | 'catalog' | 'passages'> {
   readonly pool: IdlePool
 }
 
-/** The request as the task will receive it. */
 export interface Forwarded {
   readonly to: Destination
-  readonly path: string
-  readonly headers: readonly string[]
   readonly bodyBytesMax: number
 }
 
@@ -51,36 +39,41 @@ const continueMs = 1_000
 
 export class Exchange {
   readonly #world: ExchangeWorld
-  readonly #request: IncomingMessage
-  readonly #response: ServerResponse
+  readonly #visit: Visit
   readonly #forwarded: Forwarded
   readonly #passage: Passage
   /** Runs while the client waits for status 100. */
   #continueTimer: NodeJS.Timeout | undefined
+  #responseTimer: NodeJS.Timeout | undefined
   /** Undefined once the pool or a splice owns the connection. */
   #upstream: Duplex | undefined
   #answer: IncomingMessage | undefined
   #isOver = false
 
-  constructor(world: ExchangeWorld, request: IncomingMessage, response: ServerResponse, forwarded: Forwarded) {
+  constructor(world: ExchangeWorld, visit: Visit, forwarded: Forwarded) {
     this.#world = world
-    this.#request = request
-    this.#response = response
+    this.#visit = visit
     this.#forwarded = forwarded
-    this.#passage = { socket: request.socket, carries: 'http', service: world.catalog.service(forwarded.to.service) }
+    this.#passage = { socket: visit.downstream.carrier, carries: 'http', service: world.catalog.service(forwarded.to.service) }
   }
 
   start(): void {
-    if (this.#request.socket.destroyed) return
-    this.#world.passages.add(this.#response, this.#passage)
-    this.#response.on('timeout', () => this.#fail(504)).on('close', () => this.#end())
-    if (Number(this.#request.headers['content-length']) > this.#forwarded.bodyBytesMax) this.#fail(413)
+    const { downstream, silenceMs } = this.#visit
+    const { bodyBytesMax } = this.#forwarded
+    if (downstream.carrier.destroyed) return
+    this.#world.passages.add(downstream.sink, this.#passage)
+    if (silenceMs !== undefined) downstream.limitSilence(silenceMs)
+    downstream.sink.on('timeout', () => this.#fail(504, 'no byte passed for too long')).on('close', () => this.#end())
+    if (Number(downstream.head.headers['content-length']) > bodyBytesMax)
+      this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
     else void this.#attempt('pooled')
   }
 
   async #attempt(connection: 'pooled' | 'new'): Promise<void> {
     const { dialer, pool } = this.#world
     const { to } = this.#forwarded
+    const visit = this.#visit
+    const { head, body, carrier } = visit.downstream
     const port = `${to.port.name}/${to.port.target}`
     let reused: Duplex | undefined
     const reuse = (task: string): Duplex | undefined => {
@@ -88,30 +81,31 @@ export class Exchange {
       return reused
     }
     try {
-      const connected = await dialer.dial({ ...to, reuse, carries: 'http' }, this.#request.socket)
+      const connected = await dialer.dial({ ...to, reuse, carries: 'http', prefer: visit.preferredTask }, carrier)
       if (this.#isOver) return pool.keep(connected, port)
-      this.#send(connected, port).on('error', ({ code }: NodeJS.ErrnoException) => {
+      visit.task = connected.task
+      this.#send(connected, port).on('error', ({ code, message }: NodeJS.ErrnoException) => {
         // The task may have closed the kept connection just now. Only a request without effects can be sent again.
-        const isStale = reused !== undefined && !this.#response.headersSent && !code?.startsWith('HPE_')
-        if (isStale && !this.#isOver && isSafe(this.#request) && !hasBody(this.#request)) void this.#attempt('new')
-        else if (this.#answer?.complete !== true) this.#fail(502)
+        const isStale = reused !== undefined && !visit.isAnswered && !code?.startsWith('HPE_')
+        if (isStale && !this.#isOver && isSafe(head) && body === undefined) void this.#attempt('new')
+        else if (this.#answer?.complete !== true) this.#fail(502, message)
       })
-    } catch {
-      this.#fail(503) // the reason is for operators, who get it from `skein why`
+    } catch (error) {
+      this.#fail(503, messageOf(error))
     }
   }
 
   #send(connected: Connected, port: string): ClientRequest {
-    const { path, headers } = this.#forwarded
+    const { path, headers, method, downstream } = this.#visit
     this.#upstream = connected.stream.once('free', () => {
       this.#upstream = undefined
       this.#world.pool.keep(connected, port)
     })
-    const isExpecting = expectsContinue(this.#request)
+    const isExpecting = expectsContinue(downstream.head)
     // Node sends a head with `Expect` at once and names no encoding. UTF-8 would change the bytes of the headers.
     if (isExpecting) connected.stream.setDefaultEncoding('latin1')
     const outgoing = send({
-      method: this.#request.method,
+      method,
       path,
       headers: (isExpecting ? [...headers, 'Expect', '100-continue'] : headers) as unknown as OutgoingHttpHeaders, // Node also takes a raw list
       maxHeaderSize: httpLimits.responseHeadBytes,
@@ -123,92 +117,119 @@ export class Exchange {
     outgoing.on('response', (answer) => this.#respond(answer, connected.task))
     outgoing.on('upgrade', (answer, _stream, rest) => this.#switchProtocols(answer, connected, rest))
     if (isExpecting) this.#continueTimer = setTimeout(() => this.#continue(), continueMs)
-    if (hasBody(this.#request)) this.#sendBody(outgoing)
-    else outgoing.end()
+    if (downstream.body !== undefined) this.#sendBody(downstream.body, outgoing)
+    else {
+      outgoing.end()
+      this.#awaitResponse()
+    }
     return outgoing
   }
 
-  #sendBody(outgoing: ClientRequest): void {
+  #sendBody(body: Readable, outgoing: ClientRequest): void {
+    const { downstream } = this.#visit
+    const { bodyBytesMax } = this.#forwarded
     let sizeBytes = 0
-    if (this.#request.readableLength === 0) outgoing.write('', 'latin1')
-    this.#request.on('data', (chunk: Buffer) => {
+    if (body.readableLength === 0) outgoing.write('', 'latin1')
+    body.on('data', (chunk: Buffer) => {
       sizeBytes += chunk.length
-      if (sizeBytes > this.#forwarded.bodyBytesMax) this.#fail(413)
+      if (sizeBytes > bodyBytesMax) this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
     })
-    this.#request.on('end', () => outgoing.addTrailers(requestTrailers(this.#request))).pipe(outgoing)
+    body.on('end', () => {
+      outgoing.addTrailers(requestTrailers(downstream.head, downstream.trailers()))
+      this.#awaitResponse()
+    })
+    body.pipe(outgoing)
   }
 
-  /** Passes a 1xx response on, except to a client of HTTP/1.0 (RFC 9110 §15.2). */
+  #awaitResponse(): void {
+    const { responseMs, isAnswered } = this.#visit
+    if (!responseMs || isAnswered || this.#isOver) return
+    this.#responseTimer ??= setTimeout(() => this.#fail(504, `the task sent no response within ${responseMs} ms`), responseMs)
+  }
+
   #inform(interim: InformationEvent): void {
-    const { socket, httpVersion } = this.#request
-    if (httpVersion !== '1.1' || this.#isOver) return
+    const { downstream } = this.#visit
+    if (this.#isOver) return
     if (interim.statusCode === 100) this.#continue()
     // Interim responses have no backpressure. They would pile up here for a client that does not read.
-    else if (socket.writableLength > httpLimits.responseHeadBytes) this.#fail(502)
-    else socket.write(headText(interim.statusCode, interim.statusMessage, endToEndHeaders(interim)), 'latin1')
+    else if (downstream.carrier.writableLength > httpLimits.responseHeadBytes) this.#fail(502, 'too many interim responses')
+    else downstream.inform(interim.statusCode, interim.statusMessage, endToEndHeaders(interim))
   }
 
   #continue(): void {
     if (this.#continueTimer === undefined) return
     clearTimeout(this.#continueTimer)
     this.#continueTimer = undefined
-    if (!this.#response.headersSent) this.#response.writeContinue()
+    if (!this.#visit.isAnswered) this.#visit.downstream.inform(100, 'Continue', [])
   }
 
   #respond(answer: IncomingMessage, task: string): void {
-    const response = this.#response
-    this.#answer = answer.on('error', () => this.#fail(502))
+    const visit = this.#visit
+    clearTimeout(this.#responseTimer)
+    this.#answer = answer.on('error', ({ message }) => this.#fail(502, message))
     // The proxy offered no other transfer coding. Without its header, the client would take the coded bytes for the content.
     if (!/^(?:chunked|identity)?$/i.test(answer.headers['transfer-encoding'] ?? '')) {
-      this.#fail(502)
+      this.#fail(502, 'the response has an unknown transfer coding')
       return
     }
     if (isEventStream(answer)) this.#markAsStream(task)
     try {
-      response.writeHead(answer.statusCode ?? 502, answer.statusMessage, endToEndHeaders(answer))
-    } catch {
-      this.#fail(502) // Node parses some status lines that it refuses to write
+      visit.begin({ status: answer.statusCode ?? 502, headers: endToEndHeaders(answer), task }, answer.statusMessage)
+    } catch (error) {
+      this.#fail(502, messageOf(error)) // Node parses some status lines that it refuses to write
       return
     }
-    answer.on('end', () => response.addTrailers(pairsOf(answer.rawTrailers))).pipe(response)
-    // The head of a stream must not wait for the first event. `flushHeaders` would encode the header bytes as UTF-8.
-    process.nextTick(() => answer.complete || answer.readableDidRead || response.write('', 'latin1'))
+    answer.on('data', (chunk: Buffer) => {
+      if (visit.write(chunk)) return
+      answer.pause()
+      visit.onDrain(() => answer.resume())
+    })
+    answer.on('end', () => visit.end(answer.rawTrailers))
+    // The head of a stream must not wait for the first event.
+    process.nextTick(() => answer.complete || answer.readableDidRead || visit.downstream.flush())
   }
 
   #switchProtocols(answer: IncomingMessage, { task, stream }: Connected, rest: Buffer): void {
-    if (!wantsUpgrade(this.#request)) {
-      this.#fail(502)
+    const visit = this.#visit
+    const { head, carrier } = visit.downstream
+    clearTimeout(this.#responseTimer)
+    if (!wantsUpgrade(head)) {
+      this.#fail(502, 'the task switched protocols without being asked')
       return
     }
-    const { socket } = this.#request
-    socket.setTimeout(0).write(headText(101, answer.statusMessage ?? '', answer.rawHeaders), 'latin1')
-    socket.write(rest)
+    const { headers } = visit.amend({ status: 101, headers: answer.rawHeaders, task })
+    visit.status = 101
+    visit.isAnswered = true
+    visit.downstream.limitSilence(0)
+    carrier.write(headText(101, answer.statusMessage ?? '', headers), 'latin1')
+    carrier.write(rest)
     this.#upstream = undefined
     this.#markAsStream(task)
-    splice(socket, stream)
+    splice(carrier, stream)
   }
 
   /** A drain breaks the connection off. An orderly end would make a cut stream look complete. */
   #markAsStream(task: string): void {
-    this.#passage.stream = { task, close: () => this.#request.socket.destroy() }
+    this.#passage.stream = { task, close: () => this.#visit.downstream.carrier.destroy() }
   }
 
-  #fail(status: keyof typeof failures): void {
+  #fail(status: keyof typeof failures, cause: string): void {
     const [counter, words] = failures[status]
+    const visit = this.#visit
     if (this.#isOver && status !== 504) return
     this.#isOver = true
     this.#world.counters.add(counter)
     this.#upstream?.destroy()
+    visit.cause ??= cause
     // After the head, only a broken connection tells the client that the body is incomplete.
-    if (this.#response.headersSent) reset(this.#request.socket)
-    else reply(this.#response, status, `${words}\n`, { Connection: 'close' })
+    if (visit.isAnswered) visit.downstream.breakOff()
+    else visit.answer(status, { cause, body: `${words}\n`, headers: ['Connection', 'close'] })
   }
 
   #end(): void {
     clearTimeout(this.#continueTimer)
+    clearTimeout(this.#responseTimer)
     this.#isOver = true
-    // A task may answer before it has read the body. The rest is discarded, so that the client's next request can be read.
-    if (!this.#request.complete || this.#request.readableLength > 0) this.#request.unpipe().resume()
     // Node frees a reusable connection a few ticks after the end of the response.
     if (this.#upstream !== undefined) setImmediate(() => this.#upstream?.destroy())
   }

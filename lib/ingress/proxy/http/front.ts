@@ -4,6 +4,7 @@ import type { Socket } from 'node:net'
 import { createServer as createTlsServer, type SecureContext, type Server as TlsServer } from 'node:tls'
 import type { Counters } from '../counters.js'
 import { ignore } from '../splice.js'
+import { type Downstream, Http1Downstream } from './downstream.js'
 import { type Origin, wantsUpgrade } from './messages.js'
 
 export interface FrontWorld {
@@ -11,7 +12,7 @@ export interface FrontWorld {
   certificateFor(host: string): SecureContext | undefined
   /** The PEM text for a client that sends no server name, and has reached this local address. */
   certificateAt(address: string): string | undefined
-  serve(request: IncomingMessage, response: ServerResponse, origin: Origin): void
+  serve(downstream: Downstream, origin: Origin): void
 }
 
 export const httpLimits = {
@@ -159,9 +160,11 @@ export class Front {
     client.open.add(response)
     response.on('close', () => {
       client.open.delete(response)
+      // A task may answer before it has read the body. The rest is discarded, so that the client's next request can be read.
+      if (!request.complete || request.readableLength > 0) request.unpipe().resume()
       if (this.#isFinishing && client.open.size === 0) socket.destroySoon()
     })
-    const serve = (): void => this.#world.serve(request, response, client.origin)
+    const serve = (): void => this.#world.serve(new Http1Downstream(request, response), client.origin)
     // A pipelined request waits for its turn, so one client occupies one connection to a task.
     if (response.socket === null) response.once('socket', () => process.nextTick(serve))
     else serve()
@@ -209,10 +212,4 @@ export class Front {
 /** A listener on all addresses sees IPv4 addresses in their IPv6 form. */
 function plainAddress(address: string): string {
   return address.replace(/^::ffff:/, '')
-}
-
-/** Answers in the proxy's own name. */
-export function reply(response: ServerResponse, status: number, text: string, headers: Record<string, string> = {}): void {
-  const content = { 'Content-Type': 'text/plain; charset=utf-8', 'Content-Length': Buffer.byteLength(text) }
-  response.writeHead(status, STATUS_CODES[status], { ...content, ...headers }).end(text)
 }

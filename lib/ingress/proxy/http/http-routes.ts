@@ -1,7 +1,7 @@
 /** Listens for HTTP and HTTPS while any service has routes, and decides what happens to each request. */
-import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
+import { messageOf } from '../../../base/errors.js'
 import { portRefOf } from '../../../discovery/index.js'
 import type { CatalogService } from '../../../model/catalog.js'
 import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex, withoutPrefix } from '../../../model/http-route.js'
@@ -9,20 +9,25 @@ import { collide, type PortClaim, type ResolvedPort } from '../../../model/port.
 import type { Destination } from '../../destination.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
 import type { Wanted } from '../listeners.js'
+import type { Downstream } from './downstream.js'
 import { Exchange, type ExchangeWorld } from './exchange.js'
-import { Front, reply } from './front.js'
+import { Front } from './front.js'
 import { IdlePool } from './idle-pool.js'
 import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
+import { type Outcome, type Step, Visit } from './visit.js'
 
 type Scheme = keyof HttpPorts
 
 interface Entry extends ResolvedRoute {
   readonly to: Destination
   readonly pem: string | undefined
+  /** The route's options. */
+  readonly steps: readonly Step[]
   /** Made at the first handshake. */
   context?: SecureContext
 }
 
+const noTarget: Target = { authority: '', host: '', path: '', query: '' }
 const challengePath = '/.well-known/acme-challenge/'
 
 export class HttpRoutes implements ProxyPart {
@@ -98,7 +103,7 @@ export class HttpRoutes implements ProxyPart {
       certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context,
       // Behind address translation, the local address is not the address that the client used.
       certificateAt: (local) => this.#certifiedEntry(this.#addresses.includes(local) ? local : (this.#addresses[0] ?? '*'))?.pem,
-      serve: (request, response, origin) => this.#serve(request, response, origin),
+      serve: (downstream, origin) => this.#serve(downstream, origin),
     })
     return { ...this.claimOf(scheme), isShared: true, onConnection: (client) => this.#front?.accept(client, scheme) }
   }
@@ -113,31 +118,50 @@ export class HttpRoutes implements ProxyPart {
     return entry?.context && entry
   }
 
-  #serve(request: IncomingMessage, response: ServerResponse, origin: Origin): void {
+  #serve(downstream: Downstream, origin: Origin): void {
     const { counters } = this.#context
-    const target = readTarget(request)
+    const target = readTarget(downstream.head)
     const entry = target && this.#index.find(target.host, target.path)
     const challenge = target && this.#challenges.get(target.host)
+    const visit = new Visit(downstream, target ?? noTarget, origin, this.#ended)
+    visit.service = entry?.to.service
     counters.add('requests')
     if (target === undefined || mayLeave(entry?.path ?? '/', target.path)) {
+      const cause = 'the host or path of the request is malformed'
       counters.add('malformed_requests')
-      reply(response, 400, 'the host or path of the request is malformed\n', { Connection: 'close' })
+      visit.answer(400, { cause, body: `${cause}\n`, headers: ['Connection', 'close'] })
     } else if (challenge?.path === target.path) {
-      reply(response, 200, challenge.answer)
+      visit.answer(200, { cause: 'an ACME challenge', body: challenge.answer })
     } else if (entry === undefined) {
+      const cause = 'no route takes this host and path'
       counters.add('unrouted_requests')
-      reply(response, 404, 'no route takes this host and path\n')
+      visit.answer(404, { cause, body: `${cause}\n` })
     } else if (origin.scheme === 'http' && this.#index.redirects(target.host, entry)) {
-      reply(response, 308, '', { Location: this.#secureUrl(target) })
+      visit.answer(308, { cause: 'the route redirects to HTTPS', headers: ['Location', this.#secureUrl(target)] })
     } else {
       const prefix = entry.stripPath && entry.path !== '/' ? entry.path : ''
-      new Exchange(this.#exchanges, request, response, {
-        to: { ...entry.to, source: origin.address },
-        path: withoutPrefix(target.path, prefix) + target.query,
-        headers: requestHeaders(request, target, origin).concat(prefix === '' ? [] : ['X-Forwarded-Prefix', prefix]),
-        bodyBytesMax: entry.bodyBytesMax ?? Number.POSITIVE_INFINITY,
-      }).start()
+      visit.path = withoutPrefix(target.path, prefix) + target.query
+      visit.headers = requestHeaders(downstream.head, target, origin)
+      if (prefix !== '') visit.headers.push('X-Forwarded-Prefix', prefix)
+      void this.#pass(visit, entry)
     }
+  }
+
+  async #pass(visit: Visit, { steps, to, bodyBytesMax = Number.POSITIVE_INFINITY }: Entry): Promise<void> {
+    try {
+      for (const step of steps) {
+        await step(visit)
+        if (visit.isAnswered || visit.isClosed) return
+      }
+      new Exchange(this.#exchanges, visit, { to: { ...to, source: visit.client.address }, bodyBytesMax }).start()
+    } catch (error) {
+      visit.answer(500, { cause: `an option of the route failed: ${messageOf(error)}`, body: 'the proxy failed\n' })
+    }
+  }
+
+  /** Called once for every request, at its end. */
+  readonly #ended = ({ status }: Outcome): void => {
+    if (status === 499) this.#context.counters.add('abandoned_requests')
   }
 
   /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */
@@ -151,6 +175,6 @@ function entriesOf({ id: service, ports, routes = [], certificates = [] }: Catal
   return routes.map((route) => {
     const port = ports[route.portIndex] as ResolvedPort
     const pem = certificates.find(({ hosts }) => hosts.includes(route.host))?.pem
-    return { ...route, pem, to: { service, port: portRefOf(port, ports), balance: port.balance } }
+    return { ...route, pem, steps: [], to: { service, port: portRefOf(port, ports), balance: port.balance } }
   })
 }

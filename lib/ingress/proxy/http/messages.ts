@@ -18,6 +18,7 @@ export interface Origin {
   readonly localPort: number
 }
 
+export type RequestHead = Pick<IncomingMessage, 'headers' | 'rawHeaders' | 'url' | 'method' | 'httpVersion'>
 type Head = Pick<IncomingMessage, 'headers' | 'rawHeaders' | 'url' | 'method'>
 
 const targetForm = /^(?:https?:\/\/([^/?#]*))?(\/[^?#]*)?(\?.*)?$/i
@@ -79,8 +80,8 @@ export function expectsContinue(request: Pick<IncomingMessage, 'headers' | 'http
 }
 
 /** The trailers of a request, without the fields that only the proxy may set. */
-export function requestTrailers({ headers, rawTrailers }: Pick<IncomingMessage, 'headers' | 'rawTrailers'>): [string, string][] {
-  return pairsOf(endToEndHeaders({ headers, rawHeaders: rawTrailers }, replaced))
+export function requestTrailers({ headers }: Pick<Head, 'headers'>, rawTrailers: readonly string[]): [string, string][] {
+  return pairsOf(endToEndHeaders({ headers, rawHeaders: [...rawTrailers] }, replaced))
 }
 
 /** Names and values in turn, in their original case. Their order stays too, except as `withLengthLast` needs. */

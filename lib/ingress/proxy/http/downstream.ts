@@ -1,0 +1,75 @@
+/** One request on the client's side, whichever version of HTTP the client speaks. */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Duplex, Readable, Writable } from 'node:stream'
+import { reset } from '../splice.js'
+import { hasBody, headText, pairsOf, type RequestHead } from './messages.js'
+
+/** Headers and trailers are names and values in turn. */
+export interface Downstream {
+  readonly head: RequestHead
+  readonly body: Readable | undefined
+  /** The socket, or the stream of HTTP/2. Destroying it affects no other request that is being served. */
+  readonly carrier: Duplex
+  /** Takes the body of the response. Emits `timeout` after a silence, and `close` at the end of the request. */
+  readonly sink: Writable
+  /** Complete once the body has ended. */
+  trailers(): readonly string[]
+  /** Sends a 1xx response. */
+  inform(status: number, message: string, headers: readonly string[]): void
+  /** @throws {Error} if the status line or a header cannot be written */
+  writeHead(status: number, message: string | undefined, headers: string[]): void
+  /** Sends the head without waiting for the body. */
+  flush(): void
+  end(trailers: readonly string[]): void
+  /** Ends a response so that the client sees that it is incomplete. */
+  breakOff(): void
+  /** 0 allows any silence. */
+  limitSilence(ms: number): void
+}
+
+export class Http1Downstream implements Downstream {
+  readonly head: IncomingMessage
+  readonly body: Readable | undefined
+  readonly carrier: Duplex
+  readonly sink: ServerResponse
+
+  constructor(request: IncomingMessage, response: ServerResponse) {
+    this.head = request
+    this.body = hasBody(request) ? request : undefined
+    this.carrier = request.socket
+    this.sink = response
+  }
+
+  trailers(): readonly string[] {
+    return this.head.rawTrailers
+  }
+
+  /** A client of HTTP/1.0 gets no interim response (RFC 9110 §15.2). */
+  inform(status: number, message: string, headers: readonly string[]): void {
+    if (this.head.httpVersion !== '1.1') return
+    if (status === 100) this.sink.writeContinue()
+    else this.carrier.write(headText(status, message, headers), 'latin1')
+  }
+
+  writeHead(status: number, message: string | undefined, headers: string[]): void {
+    this.sink.writeHead(status, message, headers)
+  }
+
+  /** `flushHeaders` would encode the header bytes as UTF-8. */
+  flush(): void {
+    this.sink.write('', 'latin1')
+  }
+
+  end(trailers: readonly string[]): void {
+    if (trailers.length > 0) this.sink.addTrailers(pairsOf(trailers))
+    this.sink.end()
+  }
+
+  breakOff(): void {
+    reset(this.carrier)
+  }
+
+  limitSilence(ms: number): void {
+    this.sink.setTimeout(ms)
+  }
+}

@@ -1,0 +1,162 @@
+/** One request and its response, from the choice of its route to its last byte. The options of a route act on this object. */
+import { STATUS_CODES } from 'node:http'
+import type { Transform } from 'node:stream'
+import type { Downstream } from './downstream.js'
+import type { Origin, Target } from './messages.js'
+
+/** An option of a route. Steps run in order before the request goes to a task, until one answers. A step that throws gives 500. */
+export type Step = (visit: Visit) => void | Promise<void>
+
+/** A response before its head is sent. */
+export interface Answer {
+  readonly status: number
+  /** Names and values in turn. */
+  readonly headers: string[]
+  /** Undefined if the proxy answers by itself. */
+  readonly task: string | undefined
+  /** The body passes through this stream. The hook that sets it corrects `Content-Length` and `Content-Encoding`. */
+  through?: Transform
+}
+
+/** How a request has ended. */
+export interface Outcome {
+  /** Service id. Undefined if no route took the request. */
+  readonly service: string | undefined
+  /** The task that the request was sent to last. */
+  readonly task: string | undefined
+  /** 499 if the client left before the response began. */
+  readonly status: number
+  readonly durationMs: number
+  /** Why the proxy answered by itself, or broke the task's response off. */
+  readonly cause: string | undefined
+}
+
+export interface OwnAnswer {
+  /** For the service's log. The client does not see it. */
+  readonly cause: string
+  readonly body?: string | Buffer
+  /** Names and values in turn. The default `Content-Type` is plain text. */
+  readonly headers?: readonly string[]
+}
+
+export class Visit implements Outcome {
+  readonly downstream: Downstream
+  readonly target: Target
+  /** The client as the proxy believes it: behind a trusted proxy, what that proxy reports. */
+  readonly client: Origin
+  /** The request's headers as the task will get them, names and values in turn. */
+  headers: string[] = []
+  /** The path and query that the task will get. */
+  path = ''
+  /** The id of the task that gets the request if it is ready. */
+  preferredTask: string | undefined
+  /** The time from the end of the request to the head of the response, after which the client gets 504. Default: no limit. */
+  responseMs: number | undefined
+  /** Replaces the default limit on silence in both directions. 0 allows any silence. */
+  silenceMs: number | undefined
+  service: string | undefined
+  task: string | undefined
+  status = 499
+  durationMs = 0
+  cause: string | undefined
+  /** Of the response's body, before any `through`. */
+  sentBytes = 0
+  isAnswered = false
+  /** The response is complete, or the client has gone. */
+  isClosed = false
+  #hooks: ((answer: Answer) => void)[] | undefined
+  #through: Transform | undefined
+
+  constructor(downstream: Downstream, target: Target, client: Origin, ended: (visit: Visit) => void) {
+    this.downstream = downstream
+    this.target = target
+    this.client = client
+    const beganMs = performance.now()
+    downstream.sink.on('close', () => {
+      this.isClosed = true
+      this.durationMs = performance.now() - beganMs
+      this.#through?.destroy()
+      ended(this)
+    })
+  }
+
+  get method(): string {
+    return this.downstream.head.method ?? 'GET'
+  }
+
+  /** A header as the client sent it, by its name in lower case. Repeated headers and the cookies of HTTP/2 are joined. */
+  header(name: string): string | undefined {
+    return this.downstream.head.headers[name]?.toString()
+  }
+
+  /** Calls `hook` before the head of the response is sent, also for an answer of the proxy's own. */
+  onAnswer(hook: (answer: Answer) => void): void {
+    this.#hooks ??= []
+    this.#hooks.push(hook)
+  }
+
+  /** Answers in the proxy's own name. Does nothing if the request has an answer, or the client has gone. */
+  answer(status: number, { cause, body = '', headers = [] }: OwnAnswer): void {
+    if (this.isAnswered || this.isClosed) return
+    const bytes = Buffer.from(body)
+    const all = [...headers]
+    if (headerOf(all, 'content-type') === undefined) all.push('Content-Type', 'text/plain; charset=utf-8')
+    setHeader(all, 'Content-Length', String(bytes.length))
+    this.cause = cause
+    try {
+      this.begin({ status, headers: all, task: undefined }, STATUS_CODES[status])
+    } catch {
+      this.downstream.breakOff() // an option has set a header that cannot be written
+      return
+    }
+    this.write(bytes)
+    this.end([])
+  }
+
+  /** Runs the hooks on a response. */
+  amend(answer: Answer): Answer {
+    if (this.#hooks !== undefined) for (const hook of this.#hooks) hook(answer)
+    return answer
+  }
+
+  /** Sends the head of the response. @throws {Error} if it cannot be written */
+  begin(answer: Answer, message: string | undefined): void {
+    const { status, headers, through } = this.amend(answer)
+    this.downstream.writeHead(status, message, headers)
+    this.status = status
+    this.isAnswered = true
+    this.#through = through
+    through?.on('error', () => this.downstream.breakOff()).pipe(this.downstream.sink, { end: false })
+  }
+
+  /** Returns false if the writer should wait for `onDrain`. */
+  write(chunk: Buffer): boolean {
+    this.sentBytes += chunk.length
+    return (this.#through ?? this.downstream.sink).write(chunk)
+  }
+
+  onDrain(resume: () => void): void {
+    ;(this.#through ?? this.downstream.sink).once('drain', resume)
+  }
+
+  end(trailers: readonly string[]): void {
+    if (this.#through === undefined) this.downstream.end(trailers)
+    else this.#through.on('end', () => this.downstream.end(trailers)).end()
+  }
+}
+
+/** The first value of a header in a list of names and values. @param name In lower case. */
+export function headerOf(headers: readonly string[], name: string): string | undefined {
+  for (let index = 0; index < headers.length; index += 2) {
+    const each = headers[index] as string
+    if (each.length === name.length && each.toLowerCase() === name) return headers[index + 1]
+  }
+  return undefined
+}
+
+/** Replaces all values of a header in a list of names and values. Undefined removes the header. */
+export function setHeader(headers: string[], name: string, value: string | undefined): void {
+  const key = name.toLowerCase()
+  for (let index = headers.length - 2; index >= 0; index -= 2) if (headers[index]?.toLowerCase() === key) headers.splice(index, 2)
+  if (value !== undefined) headers.push(name, value)
+}
