@@ -71,7 +71,7 @@ export type {
 } from './contract/payloads.js'
 export type { StackChange, StackRelease } from './contract/releases.js'
 export type { ServiceVersion } from './contract/rollouts.js'
-export type { Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'
+export type { Certificate, Certificates, Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'
 export type { JobStatus, PastRun, Rollout, Service } from './contract/service-state.js'
 export type { ReplaceOptions, SendOptions, SendProgress, ServiceRunOptions, Services } from './contract/services.js'
 export type {

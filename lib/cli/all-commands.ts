@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander'
 import { actIn } from './command.js'
 import { addAccessCommands } from './commands/access.js'
 import { addBackupCommands } from './commands/backup.js'
+import { addCertificateCommands } from './commands/certificate.js'
 import { addClusterCommands } from './commands/cluster.js'
 import { addContextCommands } from './commands/context.js'
 import { addDashboardCommand } from './commands/dashboard.js'
@@ -55,6 +56,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addNetworkCommands(program, act)
   addDutyCommands(program, act)
   addWhyCommand(program, act)
+  addCertificateCommands(program, act)
   addVolumeCommands(program, act)
   addImageCommands(program, act)
   addRegistryCommands(program, act)

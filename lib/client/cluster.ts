@@ -13,6 +13,7 @@ import { accessOver } from './access.js'
 import { backup } from './backup.js'
 import { blobsOver } from './blobs.js'
 import { callsOver, followOptions } from './calls.js'
+import { certificatesOver } from './certificates.js'
 import { historiesOver } from './events.js'
 import { follow } from './follow/follow.js'
 import { imagesOver } from './images.js'
@@ -51,6 +52,7 @@ export function clusterOver(
     access: accessOver(calls),
     namespaces: namespacesOver(calls),
     networks: networksOver(calls),
+    certificates: certificatesOver(calls),
     releases: releasesOver(calls),
     ...payloadsOver(calls),
     ...imagesOver(calls),

@@ -23,7 +23,7 @@ import type { Namespaces } from './namespaces.js'
 import type { Networks } from './networks.js'
 import type { Nodes } from './nodes.js'
 import type { Configs, Secrets } from './payloads.js'
-import type { UrlWhy } from './routes.js'
+import type { Certificates, UrlWhy } from './routes.js'
 import type { Services } from './services.js'
 import type { Stacks } from './stacks.js'
 import type { Status } from './status.js'
@@ -45,6 +45,8 @@ export interface Cluster extends Topics, Coordination {
   readonly jobs: Jobs
   /** Checks each step from a URL to a task. `address` replaces the look-up of the URL's host. */
   why(url: string, o?: Call & { readonly address?: string }): Promise<UrlWhy>
+  /** The certificates of HTTP routes. */
+  readonly certificates: Certificates
   /** Lists the nodes, and changes their availability, labels and roles. */
   readonly nodes: Nodes
   /** Values that only tasks can read. */

@@ -20,7 +20,7 @@ import { nodeVerbs } from './nodes.js'
 import { payloadVerbs } from './payloads.js'
 import { releaseVerbs } from './releases.js'
 import { rolloutVerbs } from './rollouts.js'
-import { routeVerbs } from './routes.js'
+import { certificateVerbs, routeVerbs } from './routes.js'
 import { serviceVerbs } from './services.js'
 import { statusVerbs } from './status.js'
 import { storedImageVerbs } from './stored-images.js'
@@ -49,6 +49,7 @@ export const verbs = {
   ...releaseVerbs,
   ...rolloutVerbs,
   ...routeVerbs,
+  ...certificateVerbs,
   ...serviceVerbs,
   ...statusVerbs,
   ...storedImageVerbs,

@@ -2,7 +2,10 @@
 
 import * as v from 'valibot'
 import { holdMsMax } from '../model/http-route.js'
+import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
+import type { List } from './objects.js'
+import { nothing } from './schemas.js'
 
 export interface Hold {
   /** The service's name. */
@@ -50,6 +53,29 @@ export interface RouteCertificate {
   readonly problem?: string
 }
 
+/** A route's certificate, with what it says about itself. */
+export interface Certificate extends RouteCertificate {
+  /** The common name of the issuer. Absent while there is no certificate. */
+  readonly issuer?: string
+  /** The serial number, in hex. Absent while there is no certificate. */
+  readonly serial?: string
+  /** When the cluster orders the next certificate. Only for `acme`. */
+  readonly renewsAt?: Date
+  /** Set while an order is under way. */
+  readonly renewing?: boolean
+}
+
+export interface Certificates {
+  /** Lists the certificates of the namespace's routes, by host. */
+  list(o?: Call): Promise<List<Certificate>>
+  /**
+   * Orders a new certificate by ACME now. The old certificate serves until then. With `wait`, resolves with the new certificate.
+   * @param host As the route names it, such as `*.example.com`.
+   * @throws ERR_SKEIN_NOT_FOUND; ERR_SKEIN_PRECONDITION for a certificate from a secret, a used-up quota, or an order that fails
+   */
+  renew(host: string, o?: WaitingCall): Promise<Certificate>
+}
+
 const short = v.pipe(v.string(), v.nonEmpty(), v.maxLength(255))
 const holdWords = `expected 0 to ${holdMsMax} milliseconds; a hold lasts at most 30 s`
 
@@ -77,5 +103,28 @@ export const routeVerbs = {
     access: 'everybody',
     keyRole: 'viewer',
     level: 3,
+  }),
+}
+
+/** @internal */
+export const certificateVerbs = {
+  'certificates.list': verb({
+    params: nothing,
+    result: returns<List<Certificate>>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 5,
+  }),
+  /** Answers before the order begins. */
+  'certificates.renew': verb({
+    params: v.strictObject({ host: short }),
+    result: returns<Certificate>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    audit: 'always',
+    level: 5,
   }),
 }

@@ -591,7 +591,7 @@ export class Manager {
   }
 
   routeCertificates(): readonly RouteCertificate[] {
-    return this.#judgeCertificates().map(({ changesAtMs: _, ...certificate }) => certificate)
+    return this.#judgeCertificates().map(({ changesAtMs: _, pem: _pem, ...certificate }) => certificate)
   }
 
   #judgeCertificates(): readonly Judged[] {
@@ -615,7 +615,7 @@ export class Manager {
         if (this.leading && this.#blobKeeper !== undefined) return this.#blobKeeper
         throw this.#notLeader()
       },
-      acmeFailure: (host) => this.#acme?.failureOf(host),
+      acmeKeeper: () => (this.leading ? this.#acme : undefined),
       routeCertificates: () => this.routeCertificates(),
       leaderWaitMs: leaderWaitElections * o.electionTicks * o.tickMs,
       electionMs: o.electionTicks * o.tickMs,

@@ -46,6 +46,29 @@ export interface AcmeOptions {
   readonly directory: string
   /** The contact address that the authority gets. */
   readonly email?: string | undefined
+  /** External account binding, for an authority that accepts only its customers. */
+  readonly externalAccount?:
+    | {
+        /** The key identifier that the authority gave. */
+        readonly keyId: string
+        /** The HMAC key that the authority gave, in base64url. */
+        readonly hmacKey: string
+      }
+    | undefined
+  /**
+   * The program that sets DNS records for wildcard certificates, with its first arguments. The leader runs it without a shell, and
+   * appends `present NAME VALUE` or `cleanup NAME VALUE`.
+   */
+  readonly dnsCommand?: readonly string[] | undefined
+  /** How long one run of `dnsCommand` may take. Default 120,000. */
+  readonly dnsTimeoutMs?: number | undefined
+  /** The time for a new record to reach all name servers of its zone, before the authority looks. Default 30,000. */
+  readonly dnsWaitMs?: number | undefined
+}
+
+/** An authority proves such a host only by dns-01. */
+export function isWildcard(host: string | undefined): boolean {
+  return host?.startsWith('*.') === true
 }
 
 /** The longest time for which a hold keeps a request waiting. */

@@ -22,8 +22,12 @@ export function resolveRoutes(spec: ResolvedServiceSpec, given: readonly Route[]
     const route = { ...settings, host: host.toLowerCase(), path: path.replace(/(?<=.)\/$/, ''), portIndex: ports.indexOf(found) }
     if (routes.some((other) => other.host === route.host && other.path === route.path))
       throw invalid(at, `${route.host}${route.path} is routed twice; route it once`, host)
-    if (route.tls === 'acme' && (host.startsWith('*') || isIP(host) !== 0))
-      throw invalid(`${at}.tls`, `ACME needs a full host name, got ${host}; give the certificate as a secret`, host)
+    if (route.tls === 'acme' && (host === '*' || isIP(host) !== 0))
+      throw invalid(
+        `${at}.tls`,
+        `ACME needs a host name or a wildcard such as *.example.com, got ${host}; give the certificate as a secret`,
+        host,
+      )
     routes.push(route)
   }
   return { ...withPorts(spec, ports), routes }

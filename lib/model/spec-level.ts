@@ -1,6 +1,7 @@
 /** The level that a spec needs, by the column `level` of `spec-fields`. A field without a row counts as this release's level. */
 
 import { releaseLevel } from '../base/version.js'
+import { isWildcard } from './http-route.js'
 import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import type { Facts } from './spec-field.js'
@@ -15,6 +16,9 @@ export interface NewestField {
 export function newestFieldOf(spec: ServiceSpec): NewestField {
   // Older managers refuse mounts without an image.
   if (spec.task?.image === undefined && spec.task?.mounts?.length) return { path: 'task.mounts', level: 5 }
+  // Older managers refuse a wildcard by ACME.
+  if (Array.isArray(spec.routes) && spec.routes.some((route) => route?.tls === 'acme' && isWildcard(route.host)))
+    return { path: 'routes.tls for a wildcard', level: 5 }
   const newest = newestIn(spec, specFields)
   // The mode 'global' has a level of its own.
   return typeof spec.mode === 'string' && newest.level < 3 ? { path: 'mode', level: 3 } : newest

@@ -15,7 +15,7 @@ import { checkLabels, checkNodeName } from '../model/check-node.js'
 import { driverAbilities } from '../model/driver-abilities.js'
 import type { AcmeOptions, HttpPorts } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
-import { mapOf, nearest } from '../model/validate.js'
+import { mapOf, nearest, wholeNumber } from '../model/validate.js'
 import { nowhere } from './address/listen.js'
 
 export interface PeerOptions {
@@ -142,6 +142,10 @@ const portNumber = v.pipe(
 )
 
 const timing = v.strictObject({ tickMs: v.optional(whole(10, 1_000)), electionTicks: v.optional(whole(3, 100)) })
+const keyIdWords = 'expected the key identifier from the authority (--acme-eab-kid)'
+const hmacKeyWords = 'expected the HMAC key from the authority, in base64url (--acme-eab-hmac-key, or SKEIN_ACME_EAB_HMAC_KEY)'
+const dnsCommandWords = 'expected a program and its arguments, as a list such as ["/usr/local/bin/dns-hook"]'
+
 const schema = v.strictObject({
   dir: v.optional(v.pipe(v.string(), v.nonEmpty('expected a path'))),
   join: v.optional(v.union([v.string(), v.function()], 'expected a join string or a function that gives one')),
@@ -190,6 +194,23 @@ const schema = v.strictObject({
     v.strictObject({
       directory: v.pipe(v.string(), v.url('expected the URL of an ACME directory')),
       email: v.optional(v.pipe(v.string(), v.includes('@', 'expected an email address'))),
+      externalAccount: v.optional(
+        v.strictObject(
+          {
+            keyId: v.pipe(v.string(keyIdWords), v.nonEmpty(keyIdWords)),
+            hmacKey: v.pipe(v.string(hmacKeyWords), v.regex(/^[-\w+/]+={0,2}$/, hmacKeyWords)),
+          },
+          'expected keyId and hmacKey',
+        ),
+      ),
+      dnsCommand: v.optional(
+        v.pipe(
+          v.array(v.pipe(v.string(dnsCommandWords), v.excludes('\0', dnsCommandWords)), dnsCommandWords),
+          v.check(([program]) => Boolean(program), dnsCommandWords),
+        ),
+      ),
+      dnsTimeoutMs: v.optional(wholeNumber(1, 3_600_000, 'milliseconds')),
+      dnsWaitMs: v.optional(wholeNumber(0, 3_600_000, 'milliseconds')),
     }),
   ),
   trustedNetwork: v.optional(v.boolean('expected true or false')),
@@ -202,7 +223,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     const issue = result.issues[0]
     const option = v.getDotPath(issue) ?? 'options'
     // Errors get logged and forwarded, so omit the value: it may be a secret, whatever its type.
-    if (option === 'join' || option === 'passphrase')
+    if (option === 'join' || option === 'passphrase' || /^acme\.(?:externalAccount|dnsCommand)/.test(option))
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${issue.message}`, { option })
     const words = issue.type === 'strict_object' ? unknownOption(option) : `${issue.message}, got ${issue.received}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${words}`, { option, got: issue.received })

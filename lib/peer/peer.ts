@@ -320,6 +320,9 @@ class RunningPeer implements Peer {
   get tokens() {
     return this.#api.tokens
   }
+  get certificates() {
+    return this.#api.certificates
+  }
   get ca() {
     return this.#api.ca
   }

@@ -327,6 +327,13 @@ function plainCalls(state: FakeState): PlainCalls {
         return `skein://SKN-1-next-${role}@127.0.0.1:7946`
       },
     },
+    certificates: {
+      list: async () => ({ items: [], version: 1, stale: false }),
+      async renew(host, o) {
+        heard('certificates.renew', host, o?.wait)
+        return { host, service: 'web', source: 'acme', state: 'valid' }
+      },
+    },
     ca: {
       async show() {
         heard('ca.show')

@@ -25,7 +25,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^(volumes\.evacuate|blobs\.check)$/, 'the cluster’s admin'],
   [/^(status|watch|namespaces\.(get|list))$/, keyRoles],
   [
-    /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|(configs|images)\.list|tasks\.(stats|why))$/,
+    /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|(configs|images|certificates)\.list|tasks\.(stats|why))$/,
     [viewer, deployer, admin],
   ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints)$/, [viewer, deployer, admin]],
@@ -33,7 +33,10 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^(invite|backup|(tokens|ca|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
   [/^(lease|(kv|leases|claims|runs|duties|topics|machines)\.\w+)$/, [coordinator, deployer, admin]],
-  [/^(services|rollouts|releases|routes|tasks|secrets|configs|networks|volumes|images|builds|blobs)\.\w+$/, [deployer, admin]],
+  [
+    /^(services|rollouts|releases|routes|certificates|tasks|secrets|configs|networks|volumes|images|builds|blobs)\.\w+$/,
+    [deployer, admin],
+  ],
 ]
 const rightsOf = (verb: AnyVerb) => rights.find(([pattern]) => pattern.test(verb))?.[1]
 

@@ -16,6 +16,7 @@ export const hasPebble = spawnSync('pebble', ['-h']).error === undefined
 /**
  * This process trusts the server from now on.
  * @param addresses The IP address of each name that exists.
+ * @param more The TXT records of a name, and the HMAC keys of the external accounts by their ids.
  * @param host Where the server listens. Any other address than loopback must be inside a lab.
  */
 export async function startPebble(
@@ -24,12 +25,16 @@ export async function startPebble(
   httpPort: number,
   addresses: Readonly<Record<string, string>>,
   host = '127.0.0.1',
+  more: { texts?(name: string): readonly string[]; readonly accounts?: Readonly<Record<string, string>> } = {},
 ) {
   const dns = createSocket('udp4', (packet, from) => {
     const { id, questions = [] } = decode(packet)
     const known = questions.filter(({ type, name }) => type === 'A' && name in addresses)
     const answers = known.map(({ name }) => ({ type: 'A' as const, name, data: addresses[name] as string }))
-    dns.send(encode({ type: 'response', id, questions, answers }), from.port, from.address)
+    const texts = questions.flatMap(({ type, name }) =>
+      ((type === 'TXT' && more.texts?.(name)) || []).map((data) => ({ type: 'TXT' as const, name, data })),
+    )
+    dns.send(encode({ type: 'response', id, questions, answers: [...answers, ...texts] }), from.port, from.address)
   })
   await once(dns.bind(0, '127.0.0.1'), 'listening')
   const [ca, certificate, config] = [selfSigned(`IP:${host}`), join(dir, 'tls.pem'), join(dir, 'pebble.json')]
@@ -40,10 +45,11 @@ export async function startPebble(
     httpPort,
     certificate,
     privateKey: certificate,
+    ...(more.accounts && { externalAccountBindingRequired: true, externalAccountMACKeys: more.accounts }),
   }
   writeFileSync(certificate, ca)
   writeFileSync(config, JSON.stringify({ pebble }))
-  const env = { PATH: process.env.PATH, PEBBLE_VA_NOSLEEP: '1', PEBBLE_WFE_NONCEREJECT: '0' }
+  const env = { PATH: process.env.PATH, PEBBLE_VA_NOSLEEP: '1', PEBBLE_WFE_NONCEREJECT: '0', PEBBLE_AUTHZREUSE: '0' }
   const child = spawn('pebble', ['-config', config, '-dnsserver', `127.0.0.1:${dns.address().port}`], { env })
   const exited = once(child, 'exit')
   const log: string[] = []

@@ -10,9 +10,10 @@ import { allOptions } from '../command.js'
 import { addEngineFlags, type EngineFlags, engineOptions } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { sayFailure } from '../failure.js'
-import { count, hostPort, listenAt, pair } from '../flags.js'
+import { count, duration, hostPort, listenAt, pair } from '../flags.js'
 import { journalLine, leaderLine } from '../journal.js'
 import { deservesRestart, noRestartHelps } from '../restart.js'
+import { wordsOf } from '../service-spec/setting.js'
 import { dataDir, passphraseIn } from '../session.js'
 import type { CliSignal, CliWorld, PeerHandle } from '../world.js'
 
@@ -32,6 +33,11 @@ interface UpOptions extends EngineFlags {
   readonly httpsPort?: number
   readonly acmeDirectory?: string
   readonly acmeEmail?: string
+  readonly acmeEabKid?: string
+  readonly acmeEabHmacKey?: string
+  readonly acmeDnsCommand?: readonly string[]
+  readonly acmeDnsTimeout?: number
+  readonly acmeDnsWait?: number
   readonly trustedNetwork?: true
   readonly expect?: number
   readonly invite?: boolean
@@ -60,6 +66,11 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
     .option('--https-port <port>', 'the same for HTTPS (default 443)', count)
     .option('--acme-directory <url>', 'order certificates from this authority, and accept its terms')
     .option('--acme-email <address>', 'the contact for that authority')
+    .option('--acme-eab-kid <id>', 'the key identifier of an external account at that authority')
+    .option('--acme-eab-hmac-key <key>', "that account's key; other users can see it, so prefer env SKEIN_ACME_EAB_HMAC_KEY")
+    .option('--acme-dns-command <command>', 'sets DNS records for wildcard certificates; it runs without a shell', wordsOf)
+    .option('--acme-dns-timeout <duration>', 'how long one run of that command may take (default 2m)', duration)
+    .option('--acme-dns-wait <duration>', 'the time for a new record to reach all name servers (default 30s)', duration)
     .option('--trusted-network', 'do not encrypt the traffic of services to nodes with the same flag')
     .option('--no-datagrams', 'links only, no UDP on the port it listens on')
     .option('--invite', 'print the join strings even without a terminal; anyone who reads that output can join')
@@ -158,12 +169,26 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
     ...(options.publishAddress !== undefined && { publishAddress: options.publishAddress }),
     ...(options.httpPort !== undefined && { httpPort: options.httpPort }),
     ...(options.httpsPort !== undefined && { httpsPort: options.httpsPort }),
-    ...((options.acmeDirectory ?? options.acmeEmail) !== undefined && {
-      acme: { directory: options.acmeDirectory ?? '', email: options.acmeEmail },
-    }),
+    ...acmeOf(options, world.env),
     ...(options.trustedNetwork && { trustedNetwork: true }),
     ...(options.keepTasks && { keepTasks: true }),
     ...(options.datagrams ? {} : { datagrams: false }),
+  }
+}
+
+function acmeOf(options: UpOptions, env: CliWorld['env']): Pick<PeerOptions, 'acme'> {
+  if (!Object.keys(options).some((flag) => flag.startsWith('acme'))) return {}
+  const { acmeEabKid: keyId = '', acmeEabHmacKey: hmacKey = env.SKEIN_ACME_EAB_HMAC_KEY ?? '' } = options
+  const { acmeDnsCommand: dnsCommand, acmeDnsTimeout: dnsTimeoutMs, acmeDnsWait: dnsWaitMs } = options
+  return {
+    acme: {
+      directory: options.acmeDirectory ?? '',
+      email: options.acmeEmail,
+      ...(keyId + hmacKey !== '' && { externalAccount: { keyId, hmacKey } }),
+      ...(dnsCommand && { dnsCommand }),
+      ...(dnsTimeoutMs !== undefined && { dnsTimeoutMs }),
+      ...(dnsWaitMs !== undefined && { dnsWaitMs }),
+    },
   }
 }
 

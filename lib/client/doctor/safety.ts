@@ -162,7 +162,7 @@ function findCertificates(facts: Facts): Finding {
 
 function remarksOnRoutes({ routes = [] }: CertificateAuthority): readonly Remark[] {
   const remedies = {
-    acme: 'mend the cause, then order again with skein service restart',
+    acme: 'mend the cause, then order again with skein certificate renew',
     secret: 'name a new secret in the route',
   }
   return (['acme', 'secret'] as const).flatMap((source) => {

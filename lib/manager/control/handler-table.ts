@@ -7,6 +7,7 @@ import { accessHandlers } from './access.js'
 import { auditHandlers } from './audit.js'
 import { backup } from './backup.js'
 import { blobHandlers } from './blobs.js'
+import { certificateHandlers } from './certificates.js'
 import { clusterHandlers } from './cluster.js'
 import { ensureHandler } from './ensure.js'
 import { eventHandlers } from './events.js'
@@ -64,6 +65,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...ensureHandler(world, submit, servicesOver),
     ...topicHandlers(world),
     ...routeHandlers(world),
+    ...certificateHandlers(world),
     ...auditHandlers(view, { submit, once }),
     ...eventHandlers(view),
     ...leaseHandlers(world, { submit }),

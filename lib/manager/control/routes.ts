@@ -13,7 +13,8 @@ import { taskHandlers } from './tasks.js'
 import type { ControlWorld } from './world.js'
 
 export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeVerbs> {
-  const { store, proxies, acmeFailure } = world
+  const { store, proxies } = world
+  const acmeFailure = (host: string): string | undefined => world.acmeKeeper()?.failureOf(host)
   const tasks = taskHandlers(() => store.view(), world)
   return {
     'routes.hold': async ({ ref, forMs }, context) => {

@@ -20,6 +20,7 @@ import type { Sealed } from '../../store/backup-rule.js'
 import type { Store } from '../../store/store.js'
 import type { BlobKeeper } from '../blobs/blob-keeper.js'
 import type { Engines } from '../engines/engines.js'
+import type { AcmeKeeper } from '../http/acme-keeper.js'
 import type { Proxies } from '../http/proxies.js'
 import type { Router } from '../machines/router.js'
 import type { LeaseWorld } from './leases.js'
@@ -36,8 +37,8 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly askShelf: AskShelf
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   blobKeeper(): BlobKeeper
-  /** Why the last ACME order for the host failed. Only the leader knows. */
-  acmeFailure(host: string): string | undefined
+  /** Undefined unless this manager leads. */
+  acmeKeeper(): Pick<AcmeKeeper, 'failureOf' | 'isRenewing' | 'renew'> | undefined
   routeCertificates(): readonly RouteCertificate[]
   /** How long a call waits for a leader before it fails. Covers several elections. */
   readonly leaderWaitMs: number

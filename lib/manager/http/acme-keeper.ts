@@ -5,7 +5,7 @@ import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
-import { type AcmeOptions, acmeSecretName } from '../../model/http-route.js'
+import { type AcmeOptions, acmeSecretName, isWildcard } from '../../model/http-route.js'
 import type { Op } from '../../store/command.js'
 import { quotaOf } from '../../store/nouns/namespace/quotas.js'
 import { allRoutes } from '../../store/nouns/service/http-routes.js'
@@ -14,6 +14,7 @@ import type { Keeper } from '../keepers/leadership.js'
 import { newKey, type OrderWorld, orderCertificate } from './acme-order.js'
 import { pauseAfter, retryAfterMs } from './acme-retry.js'
 import { renewalMs } from './certificates.js'
+import { challengeRecord, type DnsRecord, runDnsCommand } from './dns-command.js'
 import { OrderBudget } from './order-budget.js'
 import { listProblems, type Proxies } from './proxies.js'
 
@@ -43,6 +44,9 @@ interface Failure {
 
 const hourMs = 3_600_000
 const orderMs = 120_000
+const dnsDefaults = { timeoutMs: 120_000, waitMs: 30_000 }
+/** The subject of the secret that names the DNS record of the running order. A later leader removes a record that was left. */
+const recordSubject = 'dns-01 record'
 const pollMs = 1_000
 const quotaPollMs = 60_000
 /** Rounds in which all live nodes must confirm a challenge. After them, one listening node is enough. */
@@ -57,6 +61,9 @@ export class AcmeKeeper implements Keeper {
   readonly #failures = new Map<string, Failure>()
   /** The hosts that are due but wait for their namespace's budget, with that namespace. */
   readonly #spentOf = new Map<string, string>()
+  /** The hosts whose renewal a user has asked for. */
+  readonly #asked = new Set<string>()
+  #ordering: string | undefined
   readonly #budget = new OrderBudget()
   #cancel: (() => void) | undefined
   #unsubscribe: (() => void) | undefined
@@ -70,7 +77,7 @@ export class AcmeKeeper implements Keeper {
     this.#unsubscribe = this.#world.store.onChange((changes) => {
       if (changes.some((each) => each.kind === 'service' && each.type === 'set' && each.object.spec.routes)) this.#schedule(0)
     })
-    if (this.#hosts().size > 0) this.#schedule(0)
+    if (this.#hosts().size > 0 || this.#read(recordSubject) !== undefined) this.#schedule(0)
   }
 
   async stop(): Promise<void> {
@@ -83,8 +90,25 @@ export class AcmeKeeper implements Keeper {
   /** Why the last order for the host failed. */
   failureOf(host: string): string | undefined {
     const namespace = this.#spentOf.get(host)
-    if (namespace === undefined) return this.#failures.get(host)?.why
-    return `namespace ${namespace} has used its quota acmeOrders for these three hours; wait, or ask the cluster's admin to raise it`
+    return namespace === undefined ? this.#failures.get(host)?.why : quotaWords(namespace)
+  }
+
+  isRenewing(host: string): boolean {
+    return this.#asked.has(host) || this.#ordering === host
+  }
+
+  /** Orders the host's certificate in the next round, even if it is not due. Returns the reason if that is not possible. */
+  renew(host: string): string | undefined {
+    if (this.isRenewing(host)) return undefined
+    const [nowMs, namespace] = [this.#world.clock.wallMs(), this.#hosts().get(host)]
+    const { notBeforeMs = 0 } = this.#failures.get(host) ?? {}
+    if (notBeforeMs > nowMs) return `the authority takes no order before ${new Date(notBeforeMs).toISOString()}`
+    if (namespace !== undefined && this.#allowedMs(namespace) > nowMs) return quotaWords(namespace)
+    const lack = lackOf(this.#world.acme, host)
+    if (lack !== undefined) return lack
+    this.#asked.add(host)
+    this.#schedule(0)
+    return undefined
   }
 
   #schedule(afterMs: number): void {
@@ -99,6 +123,8 @@ export class AcmeKeeper implements Keeper {
     const { clock } = this.#world
     const hosts = this.#hosts()
     for (const host of this.#failures.keys()) if (!hosts.has(host)) this.#failures.delete(host)
+    for (const host of this.#asked) if (!hosts.has(host)) this.#asked.delete(host)
+    await this.#removeRecord()
     // An order may take minutes, so a namespace gets one in each round.
     const served = new Set<string>()
     for (const [host, namespace] of hosts) {
@@ -106,7 +132,11 @@ export class AcmeKeeper implements Keeper {
       if (Math.max(this.#dueMs(host), this.#allowedMs(namespace)) > clock.wallMs()) continue
       if (namespace !== undefined) this.#budget.note(namespace, clock.wallMs())
       if (namespace !== undefined) served.add(namespace)
+      this.#ordering = host
       await this.#renew(host)
+      this.#ordering = undefined
+      this.#asked.delete(host)
+      await this.#removeRecord()
     }
     this.#schedule(Math.max(pollMs, this.#planNext() - clock.wallMs()))
   }
@@ -139,6 +169,7 @@ export class AcmeKeeper implements Keeper {
   /** A new version of the service ends the pause, so that a user who has mended the cause need not wait for a day. */
   #dueMs(host: string): number {
     const failure = this.#failures.get(host)
+    if (this.#asked.has(host)) return 0
     if (failure === undefined) return renewalMs(this.#read(host))
     return Math.max(failure.notBeforeMs, failure.versions === this.#versionsOf(host) ? failure.retryAtMs : 0)
   }
@@ -149,9 +180,11 @@ export class AcmeKeeper implements Keeper {
   }
 
   async #renew(host: string): Promise<void> {
-    const { clock, logger } = this.#world
+    const { clock, logger, acme } = this.#world
+    const { dnsTimeoutMs = dnsDefaults.timeoutMs, dnsWaitMs = dnsDefaults.waitMs } = acme ?? {}
+    const limitMs = orderMs + (isWildcard(host) ? dnsTimeoutMs + dnsWaitMs : 0)
     const overdue = new AbortController()
-    const cancel = clock.after(orderMs, () => overdue.abort())
+    const cancel = clock.after(limitMs, () => overdue.abort())
     const signal = AbortSignal.any([overdue.signal, this.#stopping.signal])
     const versions = this.#versionsOf(host)
     let notBeforeMs = 0
@@ -166,7 +199,7 @@ export class AcmeKeeper implements Keeper {
       logger.info({ host }, 'received a certificate')
     } catch (error) {
       const count = (this.#failures.get(host)?.count ?? 0) + 1
-      const why = overdue.signal.aborted ? `the order took longer than ${orderMs / 1000} s` : messageOf(error)
+      const why = overdue.signal.aborted ? `the order took longer than ${limitMs / 1000} s` : messageOf(error)
       const retryAtMs = Math.max(notBeforeMs, clock.wallMs() + pauseAfter(count))
       this.#failures.set(host, { count, why, retryAtMs, notBeforeMs, versions })
       if (this.#stopping.signal.aborted) return
@@ -179,7 +212,8 @@ export class AcmeKeeper implements Keeper {
 
   async #order(host: string, signal: AbortSignal, limited: OrderWorld['limited']): Promise<string> {
     const { acme, clock, proxies } = this.#world
-    if (acme === undefined) throw new Error('no authority is set; start every manager with --acme-directory, or the option acme')
+    const lack = lackOf(acme, host)
+    if (acme === undefined || lack !== undefined) throw new Error(lack)
     const stored = this.#read(acme.directory)
     const accountKey = stored ?? newKey()
     if (stored === undefined) await this.#write(acme.directory, accountKey)
@@ -187,6 +221,7 @@ export class AcmeKeeper implements Keeper {
     // The authority may ask any node, and a node may not have received the route yet.
     const publish = async (token: string, answer: string): Promise<void> => {
       signal.throwIfAborted()
+      if (isWildcard(host)) return await this.#addRecord(challengeRecord(host, answer), signal)
       for (let round = 1; ; round++, await wait()) {
         const answers = await proxies.askAll({ type: 'challenge', host, token, answer })
         if (answers.every(({ node, problem }) => problem === undefined || node.state === 'down')) return
@@ -196,6 +231,36 @@ export class AcmeKeeper implements Keeper {
       }
     }
     return await orderCertificate(host, { ...acme, accountKey, signal, publish, limited, pause: wait })
+  }
+
+  async #addRecord(record: DnsRecord, signal: AbortSignal): Promise<void> {
+    await this.#write(recordSubject, `${record.name} ${record.value}`)
+    await this.#runDnsCommand('present', record, signal)
+    await pause(this.#world.clock, this.#world.acme?.dnsWaitMs ?? dnsDefaults.waitMs, signal)
+    signal.throwIfAborted()
+  }
+
+  /** A leader that stops leaves the record to the next leader, whose order may need the same value. */
+  async #removeRecord(): Promise<void> {
+    const { store, acme, logger } = this.#world
+    const { signal } = this.#stopping
+    const secret = store.view().secretByName(acmeSecretName(recordSubject))
+    if (secret === undefined || acme?.dnsCommand === undefined) return
+    // Whoever may create secrets can write this one too, so only the form of a challenge's record reaches the command.
+    const [, name, value] = /^(_acme-challenge\.[-\w.]+) ([-\w]+)$/.exec(this.#read(recordSubject) ?? '') ?? []
+    try {
+      // The command has logged its failure. Repeating it would hold up every later order.
+      if (name && value) await this.#runDnsCommand('cleanup', { name, value }, signal).catch(() => undefined)
+      if (!signal.aborted) await store.submit([{ op: 'secret.remove', id: secret.id }], { by: this.name, signal })
+    } catch (error) {
+      logger.debug({ error: messageOf(error) }, 'the note of a DNS record could not be removed')
+    }
+  }
+
+  #runDnsCommand(action: 'present' | 'cleanup', record: DnsRecord, signal: AbortSignal): Promise<void> {
+    const { acme, clock, logger } = this.#world
+    const { dnsCommand: command = [], dnsTimeoutMs: timeoutMs = dnsDefaults.timeoutMs } = acme ?? {}
+    return runDnsCommand(action, record, { command, timeoutMs, clock, logger, signal })
   }
 
   #read(subject: string): string | undefined {
@@ -214,4 +279,15 @@ export class AcmeKeeper implements Keeper {
     for (const user of users) ops.push({ op: 'service.certified', id: user })
     await store.submit(ops, { by: this.name, signal: this.#stopping.signal })
   }
+}
+
+/** The option that this manager lacks to order the host's certificate. */
+function lackOf(acme: AcmeOptions | undefined, host: string): string | undefined {
+  if (acme === undefined) return 'no authority is set; start every manager with --acme-directory, or the option acme'
+  if (!isWildcard(host) || acme.dnsCommand !== undefined) return undefined
+  return 'a wildcard needs a DNS command, and the leader has none; start every manager with --acme-dns-command, or the option acme.dnsCommand'
+}
+
+function quotaWords(namespace: string): string {
+  return `namespace ${namespace} has used its quota acmeOrders for these three hours; wait, or ask the cluster's admin to raise it`
 }

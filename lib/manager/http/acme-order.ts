@@ -1,13 +1,13 @@
-/** Orders one certificate with the http-01 challenge (RFC 8555 §7.4). */
+/** Orders one certificate (RFC 8555 §7.4): a wildcard with the challenge dns-01, any other host with http-01. */
 import { generateKeyPairSync } from 'node:crypto'
 import type { Client, Order } from 'acme-client'
-import type { AcmeOptions } from '../../model/http-route.js'
+import { type AcmeOptions, isWildcard } from '../../model/http-route.js'
 
 export interface OrderWorld extends AcmeOptions {
   /** PEM. */
   readonly accountKey: string
   readonly signal: AbortSignal
-  /** Resolves when the nodes answer the challenge. */
+  /** Resolves when the nodes, or the name servers, answer the challenge. */
   publish(token: string, answer: string): Promise<void>
   /** Receives the `Retry-After` header of each answer with status 429 or 503 (RFC 8555 §6.6). */
   limited(retryAfter: unknown): void
@@ -54,15 +54,18 @@ export async function orderCertificate(host: string, world: OrderWorld): Promise
 }
 
 async function placeOrder(acme: typeof import('acme-client'), host: string, world: OrderWorld): Promise<string> {
-  const client = new acme.Client({ directoryUrl: world.directory, accountKey: world.accountKey })
+  const { directory: directoryUrl, accountKey, externalAccount: external } = world
+  const binding = external && { externalAccountBinding: { kid: external.keyId, hmacKey: external.hmacKey } }
+  const client = new acme.Client({ directoryUrl, accountKey, ...binding })
+  const wanted = isWildcard(host) ? 'dns-01' : 'http-01'
   const account = { termsOfServiceAgreed: true, ...(world.email && { contact: [`mailto:${world.email}`] }) }
   // For a known key the library would send an update of the account, and an authority may refuse an empty update.
   await client.createAccount({ onlyReturnExisting: true }).catch(() => client.createAccount(account))
   const order = await client.createOrder({ identifiers: [{ type: 'dns', value: host }] })
   for (const { status, challenges } of await client.getAuthorizations(order)) {
     if (status === 'valid') continue
-    const challenge = challenges.find(({ type }) => type === 'http-01')
-    if (challenge === undefined) throw new Error('the authority offers no http-01 challenge')
+    const challenge = challenges.find(({ type }) => type === wanted)
+    if (challenge === undefined) throw new Error(`the authority offers no ${wanted} challenge`)
     await world.publish(challenge.token, await client.getChallengeKeyAuthorization(challenge))
     await client.completeChallenge(challenge)
   }

@@ -10,6 +10,8 @@ const secretWarningMs = 14 * 86_400_000
 export interface Judged extends RouteCertificate {
   /** When the state next changes by time alone. */
   readonly changesAtMs: number
+  /** With the private key, so no answer may hold it. */
+  readonly pem?: string | undefined
 }
 
 /** One for each host and source. @param failureOf Why the last ACME order for a host failed. */
@@ -24,13 +26,15 @@ export function judgeRouteCertificates(
     if (tls === undefined || judged.has(key)) continue
     const source = tls === 'acme' ? 'acme' : 'secret'
     const failure = source === 'acme' ? failureOf(host) : 'its secret cannot be read'
-    const validity = readValidity(pemOf(view, route, route.service.namespace, open))
+    const pem = pemOf(view, route, route.service.namespace, open)
+    const validity = readValidity(pem)
     const facts = { source, validity, failure: source === 'acme' || validity === undefined ? failure : undefined } as const
     judged.set(key, {
       host,
       service: service.spec.name,
       ...inNamespace(service.namespace),
       source,
+      pem,
       ...judgeCertificate(host, facts, wallMs),
     })
   }

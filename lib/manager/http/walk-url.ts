@@ -130,7 +130,7 @@ function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRou
 function judgeCertificate({ view, open, wallMs, acmeFailure }: WalkWorld, host: string, routes: readonly OwnedRoute[]): PathStep {
   if (!routes.some(({ tls }) => tls)) return found('certificate', 'broken', `${host} has no certificate; set tls on its route`)
   const pem = routes.map((route) => pemOf(view, route, route.service.namespace, open)).find((each) => each !== undefined)
-  const failure = acmeFailure(host)
+  const failure = acmeFailure(routes.find(({ tls }) => tls === 'acme')?.host ?? host)
   if (pem === undefined)
     return found('certificate', 'broken', `${host} has no certificate yet: ${failure ?? 'it is being ordered'}`)
   const fault = certificateFault(pem, host, wallMs)

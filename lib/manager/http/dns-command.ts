@@ -1,0 +1,70 @@
+/** Runs the operator's command that adds and removes the TXT record of a dns-01 challenge (RFC 8555 §8.4). */
+import { spawn } from 'node:child_process'
+import type { Clock } from '../../base/clock.js'
+import type { Logger } from '../../base/logger.js'
+
+export interface DnsRecord {
+  /** Fully qualified, with the final dot. */
+  readonly name: string
+  readonly value: string
+}
+
+export interface DnsCommandWorld {
+  readonly command: readonly string[]
+  readonly timeoutMs: number
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly signal: AbortSignal
+}
+
+const outputCharsMax = 2_000
+
+/** The record that proves control of a wildcard such as `*.example.com`. */
+export function challengeRecord(wildcard: string, value: string): DnsRecord {
+  return { name: `_acme-challenge.${wildcard.slice('*.'.length)}.`, value }
+}
+
+/** Tenants read the error, and the command's output may hold the provider's token. So the output goes only to the log. */
+export async function runDnsCommand(action: 'present' | 'cleanup', record: DnsRecord, world: DnsCommandWorld): Promise<void> {
+  const { command, timeoutMs, clock, logger, signal } = world
+  signal.throwIfAborted()
+  const [program = '', ...args] = command
+  const { SKEIN_JOIN: _join, SKEIN_PASSPHRASE: _passphrase, SKEIN_ACME_EAB_HMAC_KEY: _key, ...env } = process.env
+  const hasGroup = process.platform !== 'win32'
+  const child = spawn(program, [...args, action, record.name, record.value], {
+    env,
+    stdio: ['ignore', 'pipe', 'pipe'],
+    detached: hasGroup,
+    windowsHide: true,
+  })
+  const pipes = [child.stdout, child.stderr]
+  let output = ''
+  for (const pipe of pipes)
+    pipe?.on('data', (chunk) => {
+      output = (output + chunk).slice(-outputCharsMax)
+    })
+  let fault: string | undefined
+  const kill = (why: string): void => {
+    fault ??= why
+    try {
+      if (child.pid !== undefined) process.kill(hasGroup ? -child.pid : child.pid, 'SIGKILL')
+    } catch {
+      // it has ended already
+    }
+  }
+  const abort = (): void => kill('was ended with the order')
+  const cancel = clock.after(timeoutMs, () => kill(`did not end within ${timeoutMs / 1000} s`))
+  signal.addEventListener('abort', abort)
+  // A program that the command leaves running may keep the pipes open, so their end is not awaited.
+  const ending = await new Promise<string | undefined>((resolve) => {
+    child.on('error', ({ code }: NodeJS.ErrnoException) => resolve(`could not be started (${code})`))
+    child.on('exit', (code, name) => setImmediate(resolve, code === 0 ? undefined : `ended with ${name ?? `exit code ${code}`}`))
+  })
+  cancel()
+  signal.removeEventListener('abort', abort)
+  for (const pipe of pipes) pipe?.destroy()
+  if (ending === undefined) return
+  const words = `the DNS command ${fault ?? ending} at "${action} ${record.name}"`
+  if (!signal.aborted) logger.warn({ program, error: output.trim() }, words)
+  throw new Error(`${words}; the cluster's admin finds its output in the leader's log`)
+}
