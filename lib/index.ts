@@ -152,6 +152,15 @@ export type { Dependency, PreDeploy } from './model/order.js'
 export type { Port, ResolvedPort } from './model/port.js'
 export type { Quota, QuotaUse } from './model/quota.js'
 export type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './model/rollout-policy.js'
+export type {
+  BasicAuth,
+  Compression,
+  ForwardAuth,
+  RouteCors,
+  RouteOptions,
+  RouteTimeouts,
+  StickyCookie,
+} from './model/route-options.js'
 export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/service.js'
 export type { FieldChange, PlannedStep, ServicePlan } from './model/service-plan.js'
 export type { SettingGroup } from './model/tenant.js'

@@ -1,6 +1,6 @@
 /** Secrets and configs are immutable. When a stack changes the data of `NAME`, a deploy creates `NAME-2`, then `NAME-3`. */
 
-import { type Route, secretsOfRoutes } from '../model/http-route.js'
+import { type Route, secretsOfCertificate, secretsOfRoutes } from '../model/http-route.js'
 import type { PayloadKind } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
 import { namespaceLabel } from './deploy-plan.js'
@@ -42,7 +42,7 @@ export function namesUsed({ task, routes }: ServiceSpec, kind: PayloadKind): rea
 
 /** Points a spec at other generations. The tasks find the files at the same paths as before. */
 export function withGenerations(given: ServiceSpec, kind: PayloadKind, names: ReadonlyMap<string, string>): ServiceSpec {
-  const routes = kind === 'secret' ? given.routes?.map((route) => withCertificate(route, names)) : undefined
+  const routes = kind === 'secret' ? given.routes?.map((route) => withUsers(withCertificate(route, names), names)) : undefined
   const spec = routes === undefined ? given : { ...given, routes }
   const uses = spec.task[`${kind}s`]?.map((use) => {
     const first = nameIn(use)
@@ -53,8 +53,13 @@ export function withGenerations(given: ServiceSpec, kind: PayloadKind, names: Re
 }
 
 function withCertificate(route: Route, names: ReadonlyMap<string, string>): Route {
-  const [secret, keySecret] = secretsOfRoutes([route]).map((name) => names.get(name) ?? name)
+  const [secret, keySecret] = secretsOfCertificate(route.tls).map((name) => names.get(name) ?? name)
   return secret === undefined ? route : { ...route, tls: { secret, ...(keySecret !== undefined && { keySecret }) } }
+}
+
+function withUsers(route: Route, names: ReadonlyMap<string, string>): Route {
+  const { basicAuth } = route
+  return basicAuth ? { ...route, basicAuth: { ...basicAuth, secret: names.get(basicAuth.secret) ?? basicAuth.secret } } : route
 }
 
 function nameIn(use: string | { readonly secret: string } | { readonly config: string }): string {

@@ -5,29 +5,31 @@ import type { PayloadNames } from './file-context.js'
 import { readPort } from './health.js'
 import { refuse } from './notes.js'
 import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader } from './readers.js'
+import { fieldsOf, refuseEmptyGuards, routeOptionReaders } from './route-options.js'
 
 export function routesReader(secrets: PayloadNames): Reader<readonly Route[]> {
+  const readSecret: Reader<string> = (field, findings) => {
+    const key = readText(field, findings)
+    return key && (secrets.get(key) ?? refuse(field, `no secret ${key} at the top level; add it under \`secrets\``, findings))
+  }
   const readKeys = mapOf({
     host: readText,
     path: readText,
     port: readPort,
     strip_path: readFlag,
-    tls: tlsReader(secrets),
+    tls: tlsReader(readSecret),
     redirect: readFlag,
     max_body: readMemory,
+    ...routeOptionReaders(readSecret),
   })
   return listOf((field, findings): Route => {
     if (field.source.kind === 'scalar') return shortRoute(field.source.text)
-    const { strip_path: stripPath, max_body: bodyBytesMax, ...rest } = readKeys(field, findings)
-    return { ...rest, ...defined({ stripPath, bodyBytesMax }) }
+    refuseEmptyGuards(field, findings)
+    return fieldsOf(readKeys(field, findings))
   }, 'a list of routes')
 }
 
-function tlsReader(secrets: PayloadNames): Reader<Route['tls']> {
-  const readSecret: Reader<string> = (field, findings) => {
-    const key = readText(field, findings)
-    return key && (secrets.get(key) ?? refuse(field, `no secret ${key} at the top level; add it under \`secrets\``, findings))
-  }
+function tlsReader(readSecret: Reader<string>): Reader<Route['tls']> {
   return (field, findings) => {
     if (field.source.kind === 'scalar') return choiceOf('acme')(field, findings)
     const before = findings.problems.length

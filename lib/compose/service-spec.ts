@@ -17,13 +17,19 @@ import type { FileService } from './service.js'
 import { entryOf } from './source.js'
 import { plainTaskFields } from './task-keys.js'
 import { traefikRoutes } from './traefik.js'
+import type { Middlewares } from './traefik-middlewares.js'
 import { lastPerTarget } from './volumes.js'
 
 /** Docker's label for the image as the file names it. */
 const imageLabel = 'com.docker.stack.image'
 
 /** The spec is complete only if no problem was added to `findings`. */
-export function specOf(service: FileService & Relations, context: FileContext, findings: Findings): ServiceSpec {
+export function specOf(
+  service: FileService & Relations,
+  context: FileContext,
+  middlewares: Middlewares,
+  findings: Findings,
+): ServiceSpec {
   const { name, given, driver, field } = service
   const { deploy = {} } = given
   const task: TaskTemplate = {
@@ -56,7 +62,7 @@ export function specOf(service: FileService & Relations, context: FileContext, f
       placement: deploy.placement,
       restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? { when: 'none' as const } : undefined),
       ports: portsOf(service, task, findings),
-      routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, findings)),
+      routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, middlewares, findings)),
       drainMs: given['x-skein-drain'],
       priority: deploy['x-skein-priority'],
       update: unlessEmpty(deploy.update_config),

@@ -1,5 +1,6 @@
 import { basename } from 'node:path'
 import { isContainer } from '../model/driver-abilities.js'
+import { secretsOfRoutes } from '../model/http-route.js'
 import type { ServiceSpec } from '../model/service.js'
 import { OverBudget } from './budget.js'
 import type { StackBuild } from './build-settings.js'
@@ -23,6 +24,7 @@ import { specOf } from './service-spec.js'
 import { entryOf, isNothing } from './source.js'
 import type { SourceMap } from './source-tree.js'
 import { readSources, type StackText } from './stack-source.js'
+import { Middlewares } from './traefik-middlewares.js'
 import { Variables } from './variables.js'
 import { readStackVolumes } from './volumes.js'
 
@@ -137,7 +139,12 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
   )
   if (entryOf(source, 'services') === undefined)
     findings.problems.push({ path: 'services', line: 1, why: 'missing; a stack file names at least one service' })
-  return { ...parsed, secrets: secrets.desired, configs: configs.desired, networks: networksUsed(parsed.services, context) }
+  return {
+    ...parsed,
+    secrets: [...secrets.desired, ...parsed.secrets],
+    configs: configs.desired,
+    networks: networksUsed(parsed.services, context),
+  }
 }
 
 interface StackContext extends Pick<Reading, 'variables' | 'contents'>, Pick<FileContext, 'home' | 'enclosure' | 'drivers'> {
@@ -199,8 +206,8 @@ function readServices(
   field: Field,
   context: FileContext,
   findings: Findings,
-): Pick<ParsedStack, 'services' | 'builds' | 'paths'> {
-  if (field.source.kind !== 'map') return wrong(field, 'a map of services', findings) ?? { services: [], builds: [] }
+): Pick<ParsedStack, 'services' | 'builds' | 'paths' | 'secrets'> {
+  if (field.source.kind !== 'map') return wrong(field, 'a map of services', findings) ?? { services: [], builds: [], secrets: [] }
   const { entries } = field.source
   const driverOf = driverChooser(
     entries.map(({ value }) => value),
@@ -210,11 +217,12 @@ function readServices(
     const own: Findings = { ...findings, problems: [] }
     return { ...readService(key, { path: pathTo(field.path, key), line, source }, driverOf(source), context, own), own }
   })
+  const middlewares = new Middlewares(read, context, findings)
   const names = new Set<string>()
   const paths: StackPath[] = []
   const services = withRelations(read, findings).map((service) => {
     const { own, name } = service
-    const spec = specOf(service, context, own)
+    const spec = specOf(service, context, middlewares, own)
     checkSpec(spec, service.field, own, [...own.problems])
     if (names.has(name)) refuse(service.field, `another service is called ${name} in the cluster; rename one of them`, own)
     names.add(name)
@@ -229,5 +237,7 @@ function readServices(
       ? planned
       : (enclosedBuild(planned, fieldAt(at, 'build'), context.enclosure, findings) ?? [])
   })
-  return { services, builds, ...(paths.length > 0 && { paths }) }
+  const used = new Set(services.flatMap(({ routes }) => secretsOfRoutes(routes)))
+  const secrets = [...middlewares.secrets.values()].filter(({ name }) => used.has(name))
+  return { services, builds, secrets, ...(paths.length > 0 && { paths }) }
 }

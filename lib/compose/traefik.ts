@@ -1,18 +1,20 @@
 /** Turns Traefik's routers into routes. A router that is not plainly public gives none. Labels without effect are reported. */
-import { hostPatterns, isBelow, pathForm, type Route, routeKey } from '../model/http-route.js'
+import { hostPatterns, isBelow, pathForm, type Route, routeKey, sharesHost } from '../model/http-route.js'
+import { isGuarded, type RouteOptions } from '../model/route-options.js'
 import { OverBudget } from './budget.js'
 import type { Place } from './note.js'
-import { type Findings, report, warn, withhold } from './notes.js'
+import { type Findings, refuse, report, warn, withhold } from './notes.js'
 import { defined, unlessEmpty } from './readers.js'
 import type { FileService } from './service.js'
 import { isOff, itemsOf, type Label, type Labels, labelsOf, parseRule } from './traefik-labels.js'
+import { combined, faultOf, type Middleware, type Middlewares } from './traefik-middlewares.js'
+import { middlewareKinds, Settings, stickyOf } from './traefik-options.js'
 
 const routerLabel = /^(traefik\.http\.routers\.[^.]+)\./
 const portLabel = /^traefik\.http\.services\.([^.]+)\.loadbalancer\.server\.port$/
+const serviceLabel = /^traefik\.http\.services\.([^.]+)\./
 const otherKnownLabel =
-  /^traefik\.(?:enable|http\.routers\.[^.]+\.(?:rule|service|entrypoints|tls|tls\.certresolver|tls\.options)|http\.middlewares\.[^.]+\.stripprefix\.prefixes)$/
-/** Middlewares that do not decide who may send a request. */
-const harmlessKinds = ['redirectscheme', 'compress', 'headers', 'retry', 'stripprefix', 'stripprefixregex']
+  /^traefik\.(?:enable|http\.routers\.[^.]+\.(?:rule|service|middlewares|entrypoints|tls|tls\.certresolver|tls\.options)|http\.services\.[^.]+\.loadbalancer\.sticky(?:\.cookie(?:\.(?:name|maxage|secure|httponly|samesite|domain))?)?)$/
 const publicEntryPoints = ['web', 'websecure', 'http', 'https']
 const secureEntryPoint = /^(?:websecure|https)$/i
 /** Stands for a path that is not known, which any route may cover. */
@@ -34,31 +36,47 @@ interface Router {
   readonly restriction: Restriction | undefined
   /** The label that makes the router send every client to HTTPS, so that it serves nothing itself. */
   readonly redirect: Place | undefined
+  readonly priority: number
+  /** Its options that restrict access, and the requests to which Traefik applies them. */
+  readonly guard: { readonly place: Place; readonly options: RouteOptions; readonly matches: readonly Route[] } | undefined
+}
+
+interface Reading {
+  readonly labels: Labels
+  readonly findings: Findings
+  readonly count: Count
+  /** The middlewares of a router, in its order. */
+  used(router: string): readonly Middleware[]
 }
 
 /** Adds to the number of matches that the labels of one service describe. */
 type Count = (matches: number, place: Place) => void
 
-export function traefikRoutes(service: FileService, findings: Findings): readonly Route[] | undefined {
+export function traefikRoutes(service: FileService, middlewares: Middlewares, findings: Findings): readonly Route[] | undefined {
   const labels = labelsOf(service)
   if (isOff(labels.get('traefik.enable'))) return undefined
   // Traefik's own labels describe its dashboard, which it serves itself.
   if (/(?:^|\/)traefik(?:[:@]|$)/.test(service.given.image ?? '')) return undefined
-  // One guarded router stops all routes of the service, because another router may cover the same requests.
-  const guard = findGuard(labels)
-  if (guard !== undefined)
-    return report(guard, 'no routes are made, because this middleware may restrict access; write `x-skein-routes`', findings)
+  const names = [...new Set([...labels.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? []))]
+  const used = (router: string) => itemsOf(labels.get(`${router}.middlewares`)).map((name) => middlewares.find(name, service))
+  // One unknown guard stops all routes of the service, because another router may cover the same requests.
+  for (const name of names) {
+    const [uses, obstacle] = [labels.get(`${name}.middlewares`), used(name).find((each) => each.obstacle)?.obstacle]
+    if (uses && obstacle) return report(uses.place, `no routes are made, because ${obstacle}; write \`x-skein-routes\``, findings)
+  }
   for (const [name, { place }] of labels)
-    if (!portLabel.test(name) && !otherKnownLabel.test(name) && !namesOnlyStrippers(labels, name))
+    if (!portLabel.test(name) && !otherKnownLabel.test(name) && !isKnownMiddleware(name))
       report(place, 'routes do not use this Traefik label; see `x-skein-routes`', findings)
-  const names = new Set([...labels.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? []))
-  const count = counter()
-  const routers = withRedirectsRestricted([...names].map((name) => readRouter(service, labels, name, { findings, count })))
-  const all = merged(routers.flatMap(({ routes }) => routes))
+  const reading = { labels, findings, used, count: counter() }
+  const routers = withGuardsInherited(withRedirectsRestricted(names.map((name) => readRouter(service, name, reading))))
+  const { all, conflicts } = merged(routers)
   const withheld = new Set<string>()
-  for (const { restriction, routes } of routers) {
+  for (const { restriction, routes } of [...routers, ...conflicts]) {
     if (restriction === undefined) continue
-    const covering = all.filter((route) => restriction.guarded.some((guarded) => covers(route, guarded)))
+    // If a guarded route is not made, no wider route may take its requests.
+    const own = new Set(routes.map(routeKey))
+    const closed = [...restriction.guarded, ...all.filter((route) => own.has(routeKey(route)) && isGuarded(route))]
+    const covering = all.filter((route) => closed.some((guarded) => covers(route, guarded)))
     const keys = [...new Set([...routes, ...covering].map(routeKey))]
     for (const key of keys) withheld.add(key)
     const words = `${restriction.why}, so no route is made${keys.length > 0 ? ` for ${keys.join(', ')}` : ''}; write \`x-skein-routes\``
@@ -81,12 +99,16 @@ function counter(): Count {
   }
 }
 
-function readRouter(
-  service: FileService,
-  labels: Labels,
-  name: string,
-  { findings, count }: { readonly findings: Findings; readonly count: Count },
-): Router {
+/** `Middlewares` reports the settings of these that have no effect. */
+function isKnownMiddleware(label: string): boolean {
+  return label.startsWith('traefik.http.middlewares.') && Object.hasOwn(middlewareKinds, label.split('.')[4] ?? '')
+}
+
+function readRouter(service: FileService, name: string, reading: Reading): Router {
+  const { labels, findings, count } = reading
+  const middlewares = reading.used(name)
+  const options = optionsOf(reading, name)
+  const hasGuard = middlewares.some((each) => isGuarded(each.options))
   const rule = labels.get(`${name}.rule`)
   const matches = rule && parseRule(rule.value, (routes) => count(routes, rule.place))
   const port = portOf(labels, name)
@@ -95,19 +117,33 @@ function readRouter(
   if (rule !== undefined && obstacle !== undefined) report(rule.place, `${obstacle}; write \`x-skein-routes\``, findings)
   const routes = (obstacle === undefined ? (matches ?? []) : []).map((match): Route => {
     const isAcme = labels.has(`${name}.tls.certresolver`) && /^[^*]*[a-z]$/.test(match.host ?? '')
-    return { ...match, ...defined({ port, tls: isAcme ? ('acme' as const) : undefined }) }
+    // Traefik's `PathPrefix` compares text, so its guard for `/admin` also covers `/administrator`.
+    const guardPrefix = (hasGuard && /[^/]$/.test(match.path ?? '/')) || undefined
+    return { ...match, ...options, ...defined({ guardPrefix, port, tls: isAcme ? ('acme' as const) : undefined }) }
   })
-  const stripped = withPrefixesStripped(labels, name, routes, count)
+  const stripped = withPrefixesStripped(middlewares, routes, count)
   const uses = labels.get(`${name}.middlewares`)
-  const unfit = stripped === undefined && uses !== undefined
-  const why = 'a route can remove only its whole path, and this middleware removes something else'
+  // A rule that cannot be read may match any request.
+  const requests = matches ?? [{ path: anyPath }]
+  const why = [
+    stripped === undefined && 'a route can remove only its whole path, and this middleware removes something else',
+    options === undefined && 'a route has only one guard of each kind',
+    hasGuard && obstacle !== undefined && 'this router guards requests, and gives no route for them',
+  ].find((each) => each !== false)
+  const { allow, basicAuth, forwardAuth } = options ?? {}
+  const priority = Number(labels.get(`${name}.priority`)?.value) || (rule?.value.length ?? 0)
   return {
     name,
     routes: stripped ?? routes,
-    // A rule that cannot be read may match any request.
     restriction:
-      privacyOf(labels, name, matches ?? [{ path: anyPath }]) ?? (unfit ? { place: uses.place, why, guarded: [] } : undefined),
-    redirect: redirectOf(labels, name),
+      privacyOf(labels, name, requests) ??
+      (uses && why ? { place: uses.place, why, guarded: hasGuard ? requests : [] } : undefined),
+    redirect: redirectOf(labels, name, middlewares),
+    priority,
+    guard:
+      uses && hasGuard
+        ? { place: uses.place, options: defined({ allow, basicAuth, forwardAuth }), matches: matches ?? [] }
+        : undefined,
   }
 }
 
@@ -117,9 +153,9 @@ function tlsOf(labels: Labels, router: string): Label | undefined {
   return (isOff(tls) ? undefined : tls) ?? labels.get(`${router}.tls.certresolver`)
 }
 
-function redirectOf(labels: Labels, router: string): Place | undefined {
+function redirectOf(labels: Labels, router: string, middlewares: readonly Middleware[]): Place | undefined {
   const uses = labels.get(`${router}.middlewares`)
-  const redirects = itemsOf(uses).some((name) => labels.has(`${middlewarePrefix(name)}redirectscheme.scheme`))
+  const redirects = middlewares.some((each) => each.labels.has('redirectscheme.scheme'))
   const isSecure = itemsOf(labels.get(`${router}.entrypoints`)).some((name) => secureEntryPoint.test(name))
   return redirects && tlsOf(labels, router) === undefined && !isSecure ? uses?.place : undefined
 }
@@ -160,27 +196,48 @@ function privacyOf(labels: Labels, router: string, matches: readonly Route[]): R
 
 /** Whether the route would serve requests that the guarded rule matches. A route below the guarded path is public on purpose. */
 function covers({ host = '*', path = '/' }: Route, { host: guardedHost = '*', path: guardedPath = '/' }: Route): boolean {
-  const sharesHost = hostPatterns(guardedHost).includes(host) || hostPatterns(host).includes(guardedHost)
-  return sharesHost && (guardedPath === anyPath || isBelow(guardedPath, plainPath(path)))
+  return sharesHost(host, guardedHost) && (guardedPath === anyPath || isBelow(guardedPath, plainPath(path)))
 }
 
-/** Stacks often have one router for HTTP and one for HTTPS, with the same rule. */
-function merged(routes: readonly Route[]): readonly Route[] {
+/** Stacks often have one router for HTTP and one for HTTPS, with the same rule. The route gets the guards of both. */
+function merged(routers: readonly Router[]): { readonly all: readonly Route[]; readonly conflicts: readonly Router[] } {
   const byKey = new Map<string, Route>()
-  for (const route of routes) byKey.set(routeKey(route), { ...byKey.get(routeKey(route)), ...route })
-  return [...byKey.values()]
+  const conflicts: Router[] = []
+  for (const router of routers)
+    for (const route of router.routes) {
+      const both = combined(byKey.get(routeKey(route)) ?? {}, route)
+      if (both !== undefined) byKey.set(routeKey(route), both)
+      else if (router.guard !== undefined) {
+        const why = 'another router guards the same requests in another way'
+        conflicts.push({ ...router, routes: [route], restriction: { place: router.guard.place, why, guarded: [route] } })
+      }
+    }
+  return { all: [...byKey.values()], conflicts }
+}
+
+/** Here the longest path wins, and in Traefik the highest priority. A route gets the guards of the routers that would beat its own. */
+function withGuardsInherited(routers: readonly Router[]): readonly Router[] {
+  const guarding = routers.filter(({ guard, redirect }) => guard && !redirect).sort((a, b) => a.priority - b.priority)
+  return routers.map((router) => {
+    const inherit = (route: Route, { guard, priority }: Router): Route => {
+      const takes = ({ host = '*', path = '/' }: Route): boolean =>
+        hostPatterns(route.host ?? '*').includes(host) && `${route.path ?? ''}/`.startsWith(path)
+      return guard !== router.guard && priority >= router.priority && guard?.matches.some(takes)
+        ? { ...route, ...guard.options }
+        : route
+    }
+    return { ...router, routes: router.routes.map((route) => guarding.reduce(inherit, route)) }
+  })
 }
 
 /** A prefix below a route's path becomes a route of its own. Undefined if routes cannot do what the middlewares do. */
 function withPrefixesStripped(
-  labels: Labels,
-  router: string,
+  middlewares: readonly Middleware[],
   routes: readonly Route[],
   count: Count,
 ): readonly Route[] | undefined {
-  const middlewares = itemsOf(labels.get(`${router}.middlewares`))
-  if (middlewares.some((name) => labels.has(`${middlewarePrefix(name)}stripprefixregex.regex`))) return undefined
-  const [first, ...more] = middlewares.flatMap((name) => stripperOf(labels, name) ?? [])
+  if (middlewares.some(({ labels }) => labels.has('stripprefixregex.regex'))) return undefined
+  const [first, ...more] = middlewares.flatMap(({ labels }) => labels.get('stripprefix.prefixes') ?? [])
   if (first === undefined) return routes
   if (more.length > 0) return undefined
   const prefixes = itemsOf(first).map(plainPath)
@@ -199,15 +256,6 @@ function withPrefixesStripped(
   return result
 }
 
-/** The label with the middleware's prefixes, if it has one. */
-function stripperOf(labels: Labels, middleware: string): Label | undefined {
-  return labels.get(`${middlewarePrefix(middleware)}stripprefix.prefixes`)
-}
-
-function namesOnlyStrippers(labels: Labels, name: string): boolean {
-  return name.endsWith('.middlewares') && itemsOf(labels.get(name)).every((each) => stripperOf(labels, each) !== undefined)
-}
-
 function plainPath(path: string): string {
   return path.replace(/(?<=.)\/$/, '')
 }
@@ -224,9 +272,13 @@ function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonl
   warn(asks.place, words, findings)
 }
 
+function wantedService(labels: Labels, router: string): string | undefined {
+  return labels.get(`${router}.service`)?.value.toLowerCase().replace(/@.*/, '') ?? router.split('.').at(-1)
+}
+
 /** The port of the Traefik service that the router names, else of its namesake, else the first. */
 function portOf(labels: Labels, router: string): number | undefined {
-  const wanted = labels.get(`${router}.service`)?.value.toLowerCase().replace(/@.*/, '') ?? router.split('.').at(-1)
+  const wanted = wantedService(labels, router)
   const ports = [...labels].filter(([name]) => portLabel.test(name))
   const [, label] = ports.find(([name]) => portLabel.exec(name)?.[1] === wanted) ?? ports[0] ?? []
   return label && Number(label.value)
@@ -247,17 +299,17 @@ function obstacleOf(
   return isCrowded && isFixed ? `replicas on one node cannot all listen on port ${port}` : undefined
 }
 
-function findGuard(labels: Labels): Place | undefined {
-  const uses = [...labels].filter(([name]) => /^traefik\.http\.routers\.[^.]+\.middlewares$/.test(name))
-  return uses.find(([, label]) => itemsOf(label).some((name) => !isHarmless(labels, name)))?.[1].place
-}
-
-function isHarmless(labels: Labels, middleware: string): boolean {
-  const prefix = middlewarePrefix(middleware)
-  return [...labels.keys()].some((name) => name.startsWith(prefix) && harmlessKinds.includes(name.split('.')[4] ?? ''))
-}
-
-/** Labels define the middlewares of Docker's providers only. `auth@file` is another middleware than the labels' `auth`. */
-function middlewarePrefix(middleware: string): string {
-  return `traefik.http.middlewares.${middleware.toLowerCase().replace(/@(?:docker|swarm)$/, '')}.`
+/** The options of the router's middlewares, and the sticky cookie of its service. */
+function optionsOf({ labels, used, findings }: Reading, router: string): RouteOptions | undefined {
+  const wanted = wantedService(labels, router)
+  const names = [...labels.keys()].flatMap((name) => serviceLabel.exec(name)?.[1] ?? [])
+  const settings = new Settings(
+    labels,
+    `traefik.http.services.${names.find((name) => name === wanted) ?? names[0]}.loadbalancer.sticky.`,
+  )
+  const [first] = settings.unread.values()
+  const own = defined({ sticky: stickyOf(settings) })
+  const fault = faultOf(own)
+  if (first !== undefined && fault !== undefined) refuse(first.place, fault, findings)
+  return used(router).reduce<RouteOptions | undefined>((all, { options }) => all && combined(all, options), own)
 }

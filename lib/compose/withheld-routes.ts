@@ -4,12 +4,13 @@ import { type Route, routeKey } from '../model/http-route.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { DeployPlan } from './deploy-plan.js'
 import type { Note } from './note.js'
+import { keysOf } from './route-options.js'
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION with the `x-skein-routes` to write */
 export function refuseLostRoutes(notes: readonly Note[], plan: DeployPlan<{ readonly spec: ServiceSpec }>): void {
-  const keysOf = (specs: readonly ServiceSpec[]) => new Set(specs.flatMap(({ routes = [] }) => routes.map(routeKey)))
-  const before = keysOf([...plan.update.map(({ current }) => current), ...plan.remove].map(({ spec }) => spec))
-  const after = keysOf([...plan.create, ...plan.update.map(({ spec }) => spec)])
+  const keysIn = (specs: readonly ServiceSpec[]) => new Set(specs.flatMap(({ routes = [] }) => routes.map(routeKey)))
+  const before = keysIn([...plan.update.map(({ current }) => current), ...plan.remove].map(({ spec }) => spec))
+  const after = keysIn([...plan.create, ...plan.update.map(({ spec }) => spec)])
   const refusals = notes.flatMap(({ path, withheld }) => {
     const lost = withheld?.keys.filter((key) => before.has(key) && !after.has(key)) ?? []
     if (withheld === undefined || lost.length === 0) return []
@@ -21,8 +22,10 @@ export function refuseLostRoutes(notes: readonly Note[], plan: DeployPlan<{ read
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'routes' })
 }
 
-function yamlOf({ host, path, port, stripPath, tls }: Route): string {
-  const fields = Object.entries({ host, path, port, strip_path: stripPath, tls }).filter(([, value]) => value !== undefined)
+function yamlOf({ host, path, port, stripPath, tls, ...options }: Route): string {
+  const fields = Object.entries(keysOf({ host, path, port, stripPath, tls, ...options })).filter(
+    ([, value]) => value !== undefined,
+  )
   // In a stack file, a single dollar sign begins a variable.
   return `{ ${fields.map(([key, value]) => `${key}: ${JSON.stringify(value).replaceAll('$', '$$$$')}`).join(', ')} }`
 }

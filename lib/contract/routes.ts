@@ -16,7 +16,7 @@ export interface Hold {
 
 export interface PathStep {
   /** What was checked. */
-  readonly step: 'name' | 'listening node' | 'route' | 'certificate' | 'healthy task' | 'port'
+  readonly step: 'name' | 'listening node' | 'route' | 'certificate' | 'option' | 'healthy task' | 'port'
   /** `broken`: requests end here. */
   readonly state: 'ok' | 'warning' | 'broken'
   /** What was found, for a person to read. */

@@ -15,7 +15,10 @@ export class Catalog {
   #byName: Map<string, CatalogService> | undefined
 
   apply(given: CatalogUpdate): void {
-    const update = { ...given, services: given.services.map((each) => (each.tenant ? { ...each, ...each.tenant } : each)) }
+    const services = given.services
+      .filter(({ isStandIn }) => !isStandIn)
+      .map((each) => (each.tenant || each.guarded ? { ...each, ...each.tenant, ...each.guarded } : each))
+    const update = { ...given, services }
     const removed = update.isComplete ? this.#missingFrom(update) : update.removed
     if (update.services.length > 0 || removed.some((id) => this.#services.has(id))) this.#byName = undefined
     for (const id of removed) this.#remove(id)

@@ -12,6 +12,7 @@ import type { Change } from '../store/changes.js'
 import { pemOf } from '../store/nouns/service/http-routes.js'
 import type { View } from '../store/view.js'
 import type { OpenSecret } from './assignments.js'
+import { standInId, withGuardsHidden } from './guarded-routes.js'
 
 /** A worker that is more changes behind than half of this number may receive the whole table again. */
 const journalMax = 8_192
@@ -83,7 +84,9 @@ export class CatalogSource {
   #readService(view: View, id: string): void {
     const wasRouted = this.#services.has(id)
     const entry = serviceEntryOf(view, id)
-    this.#set(this.#services, id, entry && { ...entry, ...httpOf(view, id, this.#open) })
+    const [sent, standIn] = entry === undefined ? [] : withGuardsHidden({ ...entry, ...httpOf(view, id, this.#open) })
+    this.#set(this.#services, id, sent)
+    this.#set(this.#services, standInId(id), standIn)
     if (wasRouted !== this.#services.has(id)) for (const task of view.tasksOfService(id)) this.#readTask(view, task)
   }
 
@@ -119,7 +122,7 @@ function namesOf({ name, labels }: ResolvedServiceSpec): Pick<CatalogService, 'n
   return { name, ...(stack !== undefined && name.startsWith(`${stack}_`) && { stack }) }
 }
 
-function httpOf(view: View, id: string, open: OpenSecret): Pick<CatalogService, 'routes' | 'certificates'> {
+function httpOf(view: View, id: string, open: OpenSecret): Pick<CatalogService, 'routes' | 'certificates' | 'users'> {
   const routes = view.spec(id, view.service(id)?.specVersion ?? 0)?.routes
   if (routes === undefined) return {}
   const hostsByPem = new Map<string, readonly string[]>()
@@ -127,7 +130,11 @@ function httpOf(view: View, id: string, open: OpenSecret): Pick<CatalogService, 
     const pem = pemOf(view, route, view.service(id)?.namespace, open)
     if (pem !== undefined) hostsByPem.set(pem, [...(hostsByPem.get(pem) ?? []), route.host])
   }
-  return { routes, certificates: [...hostsByPem].map(([pem, hosts]) => ({ pem, hosts })) }
+  const users = [...new Set(routes.flatMap(({ basicAuth }) => basicAuth?.secret ?? []))].map((secret) => {
+    const found = view.secretByName(secret, view.service(id)?.namespace)
+    return { secret, text: new TextDecoder().decode(found && open(found.id)) }
+  })
+  return { routes, certificates: [...hostsByPem].map(([pem, hosts]) => ({ pem, hosts })), ...(users.length > 0 && { users }) }
 }
 
 function taskEntryOf(view: View, task: Task): CatalogTask | undefined {

@@ -1,11 +1,12 @@
 /** HTTP routes: which requests go to which service. Pure. */
 
 import { createHash } from 'node:crypto'
+import type { RouteOptions } from './route-options.js'
 
 export const hostForm = /^(?=.{1,253}$)(?:\*|[-\w]{1,63})(?:\.[-\w]{1,63})*$/
-export const pathForm = /^(?=.{1,1024}$)(?!.*\/\.\.?(?:\/|$))(?!.*\/\/)\/[-\w.~%!export interface Route {'()+,;=:@/]*$/
+export const pathForm = /^(?=.{1,1024}$)(?!.*\/\.\.?(?:\/|$))(?!.*\/\/)\/[-\w.~%!$&'()+,;=:@/]*$/
 
-export interface Route {
+export interface Route extends RouteOptions {
   /** A host name, or `*.example.com` for each name directly below it. Default `*`: any host. */
   readonly host?: string
   /** A prefix of whole segments: `/api` takes `/api/users`, but not `/apiary`. Default `/`. */
@@ -79,6 +80,11 @@ export function hostPatterns(host: string): readonly string[] {
   return [host, host.replace(/^[^.]*/, '*'), '*']
 }
 
+/** Whether some request fits both `host` values. */
+export function sharesHost(one: string, other: string): boolean {
+  return hostPatterns(one).includes(other) || hostPatterns(other).includes(one)
+}
+
 /** Lower case, without a port or a final dot. */
 export function plainHost(authority: string): string {
   return authority.toLowerCase().replace(/\.?(?::\d*)?$/, '')
@@ -145,9 +151,13 @@ export function withoutPrefix(path: string, prefix: string): string {
   return prefix === '' ? path : `/${path.split('/').slice(prefix.split('/').length).join('/')}`
 }
 
-/** The names of the secrets that the user gave for the certificates of these routes. */
+/** The names of the secrets that the user gave for these routes. */
 export function secretsOfRoutes(routes: readonly Route[] = []): readonly string[] {
-  return routes.flatMap(({ tls }) => (typeof tls === 'object' ? [tls.secret, ...(tls.keySecret ? [tls.keySecret] : [])] : []))
+  return routes.flatMap(({ tls, basicAuth }) => [...secretsOfCertificate(tls), ...(basicAuth ? [basicAuth.secret] : [])])
+}
+
+export function secretsOfCertificate(tls: Route['tls']): readonly string[] {
+  return typeof tls === 'object' ? [tls.secret, ...(tls.keySecret ? [tls.keySecret] : [])] : []
 }
 
 /** The name of the secret that holds a host's ACME certificate, or the account key for a directory. */

@@ -19,6 +19,7 @@ import { type FileAccess, payloadNameSchema } from './payload.js'
 import { defaultDrainMs, type Port } from './port.js'
 import { defaultMonitorMs } from './rollout.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './rollout-policy.js'
+import { routeOptionFields } from './route-option-fields.js'
 import type { Placement, RestartPolicy, ServiceSpec, TaskTemplate } from './service.js'
 import { portsMax } from './short-ports.js'
 import type { Fields, Table } from './spec-field.js'
@@ -358,6 +359,7 @@ const route = {
   },
   redirect: { level: 3, change: 'keep', tenant: true, schema: flag() },
   bodyBytesMax: { level: 3, change: 'keep', tenant: true, schema: bytesFrom(0) },
+  ...routeOptionFields,
 } as const satisfies Table<Route>
 
 const mode = {

@@ -156,6 +156,20 @@ export function textOr<Text extends v.GenericSchema, Other extends v.GenericSche
   return v.lazy((input): Text | Other => (typeof input === 'string' ? form : other))
 }
 
+/** Accepts either true or false (the short form) or a value of the other schema (the long form). */
+export function flagOr<Other extends v.GenericSchema>(other: Other) {
+  const short = v.boolean('true, false or an object')
+  return v.lazy((input): typeof short | Other => (typeof input === 'object' ? other : short))
+}
+
+/** Adds a condition to a schema. The condition sees only values that the schema accepts. */
+export function such<Base extends v.GenericSchema>(base: Base, holds: (value: v.InferOutput<Base>) => boolean, words: string) {
+  return v.pipe(
+    base,
+    v.check((value) => holds(value), words),
+  )
+}
+
 export function oneOf<const Options extends readonly string[]>(options: Options) {
   return v.picklist(options, `one of ${options.join(', ')}`)
 }

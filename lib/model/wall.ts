@@ -7,6 +7,7 @@ import type { Namespace } from './namespace.js'
 import type { EngineNetwork } from './network.js'
 import { preDeployLabels } from './one-off.js'
 import { claimsOfTask } from './port.js'
+import { isOutside } from './route-options.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import { parsePorts } from './short-ports.js'
 import { specFields } from './spec-fields.js'
@@ -116,6 +117,11 @@ export function ungranted(tenant: Tenant, spec: ResolvedServiceSpec, indexes?: r
     if (coversHost(hosts, host)) continue
     const anyHost = `a route of a namespace must name its host; namespace ${name} has ${listed(hosts)}, and the cluster's admin gives out more`
     objections.set(`routes[${index}]`, host === '*' ? anyHost : foreign(`host ${host}`, hosts, `--host-add ${host}`))
+  }
+  for (const [index, { forwardAuth }] of (spec.routes ?? []).entries()) {
+    if (forwardAuth === undefined || !isOutside(new URL(forwardAuth.url))) continue
+    const words = `namespace ${name} may ask only its own services; write http://SERVICE:PORT/PATH`
+    objections.set(`routes[${index}].forwardAuth.url`, words)
   }
   const ranges = portRanges(ports)
   for (const [index, port] of (spec.ports ?? []).entries()) {

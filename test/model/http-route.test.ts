@@ -35,6 +35,7 @@ t.test('a bad route is refused by its path', async (t) => {
     { host: 'a\r\nb' },
     { path: 'api' },
     { path: '/a/..' },
+    { path: '/a b' },
     { port: 'none' },
     { port: 0 },
     { tls: 'acme' },
@@ -42,6 +43,7 @@ t.test('a bad route is refused by its path', async (t) => {
   ])
     t.throws(() => resolve([route]), { code: 'ERR_SKEIN_INVALID_SPEC', detail: { path: `routes[0].${Object.keys(route)[0]}` } })
   t.throws(() => resolve([{ path: '/a' }, { path: '/a/' }]), /routed twice/)
+  t.doesNotThrow(() => resolve([{ path: '/$a&b' }]))
 })
 
 t.test('equivalent spellings of a path reach the same route, and keep their bytes', async (t) => {

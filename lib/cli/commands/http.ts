@@ -24,7 +24,8 @@ async function why(session: Session, url: string, { address }: { readonly addres
   const { steps, broken } = answer
   if (answer.stale === true) session.output.sayStale()
   const lines = steps.map(({ step, state, text }) => `${state.padEnd(9)}${step.padEnd(16)}${text}`)
-  const verdict = broken === undefined ? 'the request reaches a task' : `first broken step: ${broken.step}`
+  const end = steps.at(-1)?.step === 'option' ? 'the route answers the request by itself' : 'the request reaches a task'
+  const verdict = broken === undefined ? end : `first broken step: ${broken.step}`
   session.output.value(answer, [...lines, verdict], broken?.step ?? 'ok')
   return broken === undefined ? exitCodes.done : exitCodes.failed
 }

@@ -1,4 +1,5 @@
 /** Parses `--publish`, `--route` and `--mount`, in Docker's short forms and as lists of `key=value`. */
+import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { InvalidArgumentError } from 'commander'
@@ -8,7 +9,7 @@ import { type Route, shortRoute } from '../../model/http-route.js'
 import type { Mount } from '../../model/mount.js'
 import type { Port } from '../../model/port.js'
 import { parsePorts } from '../../model/short-ports.js'
-import { count, fileMode, memoryBytes, pairOf } from '../flags.js'
+import { count, duration, fileMode, memoryBytes, pairOf } from '../flags.js'
 import type { FlagWorld } from './setting.js'
 
 type Fields = Readonly<Record<string, unknown>>
@@ -21,6 +22,18 @@ const field =
 const entry = (name: string) => (text: string, before: Fields) => ({
   [name]: { ...(before[name] as Fields), ...Object.fromEntries([pairOf(text)]) },
 })
+
+/** Sets a field of an option that is an object. */
+const within = (name: string, inner: Keys[string]) => (text: string, before: Fields) => {
+  const own = typeof before[name] === 'object' ? (before[name] as Fields) : {}
+  return { [name]: { ...own, ...inner(text, own) } }
+}
+/** The key may be repeated. */
+const item = (name: string) => (text: string, before: Fields) => ({ [name]: [...((before[name] as string[]) ?? []), text] })
+/** Reads `Name: value` or `Name=value`. */
+const header = (name: string) => (text: string, before: Fields) => entry(name)(text.replace(/[:=] */, '='), before)
+/** Switching an option on keeps the settings that came before. */
+const toggled = (name: string) => (text: string, before: Fields) => ({ [name]: isOn(text) && (before[name] ?? true) })
 
 const portKeys: Keys = {
   name: field('name'),
@@ -42,6 +55,38 @@ const routeKeys: Keys = {
   'key-secret': (keySecret, { tls }) => ({ tls: { ...(tls as Fields), keySecret } }),
   redirect: field('redirect', isOn),
   'max-body': field('bodyBytesMax', memoryBytes),
+  allow: item('allow'),
+  deny: item('deny'),
+  'redirect-to': field('redirectTo'),
+  'cors-origin': within('cors', item('origins')),
+  'cors-method': within('cors', item('methods')),
+  'cors-header': within('cors', item('headers')),
+  'cors-expose': within('cors', item('expose')),
+  'cors-credentials': within('cors', field('credentials', isOn)),
+  'cors-max-age': within('cors', field('maxAgeMs', duration)),
+  'basic-auth': within('basicAuth', field('secret')),
+  'basic-auth-realm': within('basicAuth', field('realm')),
+  'basic-auth-user-header': within('basicAuth', field('userHeader')),
+  'basic-auth-remove-header': within('basicAuth', field('removeHeader', isOn)),
+  'forward-auth': within('forwardAuth', field('url')),
+  'forward-auth-request-header': within('forwardAuth', item('requestHeaders')),
+  'forward-auth-response-header': within('forwardAuth', item('responseHeaders')),
+  'guard-prefix': field('guardPrefix', isOn),
+  'request-header': header('requestHeaders'),
+  'response-header': header('responseHeaders'),
+  sticky: toggled('sticky'),
+  'sticky-cookie': within('sticky', field('cookie')),
+  'sticky-max-age': within('sticky', field('maxAgeMs', duration)),
+  'sticky-secure': within('sticky', field('secure', isOn)),
+  'sticky-http-only': within('sticky', field('httpOnly', isOn)),
+  'sticky-same-site': within('sticky', field('sameSite')),
+  'sticky-domain': within('sticky', field('domain')),
+  compress: toggled('compress'),
+  'compress-min-size': within('compress', field('minBytes', memoryBytes)),
+  'compress-type': within('compress', item('types')),
+  'compress-except-type': within('compress', item('exceptTypes')),
+  'response-timeout': within('timeouts', field('responseMs', duration)),
+  'idle-timeout': within('timeouts', field('idleMs', duration)),
 }
 
 const mountKeys: Keys = {
@@ -71,8 +116,12 @@ export function routeName({ host = '*', path = '/' }: Route): string {
   return host + path
 }
 
+/** The values of request headers may be tokens, so a digest stands for each. */
 export function routeText(route: Route): string {
-  const { host: _host, path: _path, ...settings } = route
+  const digest = (value: string): string => value && `#${createHash('sha256').update(value).digest('hex').slice(0, 6)}`
+  const { host: _host, path: _path, requestHeaders: headers, ...others } = route
+  const requestHeaders = Object.fromEntries(Object.entries(headers ?? {}).map(([name, value]) => [name, digest(value)]))
+  const settings = { ...others, ...(headers && { requestHeaders }) }
   return [routeName(route), ...Object.entries(settings).map(([key, value]) => `${key}=${JSON.stringify(value)}`)].join(' ')
 }
 

@@ -1,4 +1,4 @@
-/** Before a spec is stored: checks its namespace's wall and its certificates, pins its image, and finds the volumes that an engine has already. */
+/** Before a spec is stored: checks its namespace's wall and the secrets of its routes, pins its image, and finds the volumes that an engine has already. */
 
 import { refuseUnsent } from '../../model/check-files.js'
 import type { ServiceSpec } from '../../model/service.js'
@@ -7,6 +7,7 @@ import type { CallContext } from '../control/handlers.js'
 import { refuseClosedSpec } from '../control/wall.js'
 import type { ControlWorld } from '../control/world.js'
 import { certificateWorld, refuseBadCertificates } from '../http/certificates.js'
+import { refuseBadUsers } from '../http/users.js'
 import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
 import { type ImageWorld, pinImage } from './pin-image.js'
 
@@ -26,6 +27,7 @@ export async function prepareSpec(
   refuseUnsent(given.task)
   if (view.outcomeOf(head.requestId) === undefined) refuseClosedSpec(view, head.namespace, given)
   if (given.routes !== undefined) refuseBadCertificates(certificateWorld(world), service, given, head.namespace)
+  if (given.routes !== undefined) refuseBadUsers(certificateWorld(world), given.routes, head.namespace)
   // A retried request must get its first outcome, even if the registry has gone since.
   if (given.task.image === undefined || view.outcomeOf(head.requestId) !== undefined) return { spec: given, adopted: [] }
   const [spec, adopted] = await Promise.all([

@@ -16,6 +16,7 @@ import type { View } from '../../store/view.js'
 import { type NamespaceView, within } from '../../store/within.js'
 import { presentMode } from '../control/present-mode.js'
 import { type CertificateWorld, certificateFault, validityOf } from './certificates.js'
+import { optionSteps } from './option-steps.js'
 import { listProblems, type NodeAnswer, type Proxies } from './proxies.js'
 
 export interface WalkWorld extends CertificateWorld {
@@ -69,6 +70,8 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
     ),
   )
   if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(world, host, index.ofHost(host)))
+  steps.push(...optionSteps(view, route))
+  if (route.redirectTo !== undefined && route.redirectTo !== host) return steps
   return [...steps, ...(await walkTasks(world, { service, port: portsOf(view, service)[portIndex] as TaskPort }))]
 }
 

@@ -14,6 +14,7 @@ import { Exchange, type ExchangeWorld } from './exchange.js'
 import { Front } from './front.js'
 import { IdlePool } from './idle-pool.js'
 import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
+import { stepsOf } from './options/steps.js'
 import { type Outcome, type Step, Visit } from './visit.js'
 
 type Scheme = keyof HttpPorts
@@ -89,7 +90,7 @@ export class HttpRoutes implements ProxyPart {
   }
 
   #read(services: readonly CatalogService[]): void {
-    const entries = services.flatMap(entriesOf)
+    const entries = services.flatMap((service) => entriesOf(service, stepsOf(service, this.#context)))
     this.#services = services
     this.#index = new RouteIndex(entries)
     this.#addresses = entries.filter(({ host, pem }) => pem !== undefined && isIP(host) !== 0).map(({ host }) => host)
@@ -153,7 +154,10 @@ export class HttpRoutes implements ProxyPart {
         await step(visit)
         if (visit.isAnswered || visit.isClosed) return
       }
-      new Exchange(this.#exchanges, visit, { to: { ...to, source: visit.client.address }, bodyBytesMax }).start()
+      new Exchange(this.#exchanges, visit, {
+        to: { ...to, source: visit.client.address, balance: visit.balance ?? to.balance },
+        bodyBytesMax,
+      }).start()
     } catch (error) {
       visit.answer(500, { cause: `an option of the route failed: ${messageOf(error)}`, body: 'the proxy failed\n' })
     }
@@ -171,10 +175,18 @@ export class HttpRoutes implements ProxyPart {
   }
 }
 
-function entriesOf({ id: service, ports, routes = [], certificates = [] }: CatalogService): readonly Entry[] {
-  return routes.map((route) => {
+function entriesOf(
+  { id: service, ports, routes = [], certificates = [] }: CatalogService,
+  steps: readonly (readonly Step[])[],
+): readonly Entry[] {
+  return routes.map((route, index) => {
     const port = ports[route.portIndex] as ResolvedPort
     const pem = certificates.find(({ hosts }) => hosts.includes(route.host))?.pem
-    return { ...route, pem, steps: [], to: { service, port: portRefOf(port, ports), balance: port.balance } }
+    return {
+      ...route,
+      pem,
+      steps: steps[index] as readonly Step[],
+      to: { service, port: portRefOf(port, ports), balance: port.balance },
+    }
   })
 }

@@ -1,6 +1,7 @@
 /** One request and its response, from the choice of its route to its last byte. The options of a route act on this object. */
 import { STATUS_CODES } from 'node:http'
 import type { Transform } from 'node:stream'
+import type { Balance } from '../../../model/port.js'
 import type { Downstream } from './downstream.js'
 import type { Origin, Target } from './messages.js'
 
@@ -50,6 +51,8 @@ export class Visit implements Outcome {
   path = ''
   /** The id of the task that gets the request if it is ready. */
   preferredTask: string | undefined
+  /** Replaces the port's policy for a request without a preferred task. */
+  balance: Balance | undefined
   /** The time from the end of the request to the head of the response, after which the client gets 504. Default: no limit. */
   responseMs: number | undefined
   /** Replaces the default limit on silence in both directions. 0 allows any silence. */

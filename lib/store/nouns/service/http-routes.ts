@@ -1,7 +1,7 @@
 /** HTTP routes in the tables. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { acmeSecretName, type ResolvedRoute, secretsOfRoutes } from '../../../model/http-route.js'
+import { acmeSecretName, type ResolvedRoute, secretsOfCertificate } from '../../../model/http-route.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
 import type { View } from '../../view.js'
 
@@ -33,7 +33,7 @@ export function pemOf(
   namespace: string | undefined,
   open: (id: string) => Uint8Array | undefined,
 ): string | undefined {
-  const names = route.tls === 'acme' ? [acmeSecretName(route.host)] : secretsOfRoutes([route])
+  const names = route.tls === 'acme' ? [acmeSecretName(route.host)] : secretsOfCertificate(route.tls)
   const values = names
     .map((name) => view.secretByName(name, route.tls === 'acme' ? undefined : namespace))
     .map((secret) => secret && open(secret.id))

@@ -1,0 +1,17 @@
+/** Judges the secrets that routes name for basic auth. */
+import { readUsers } from '../../model/htpasswd.js'
+import type { Route } from '../../model/http-route.js'
+import { invalid } from '../../model/validate.js'
+import type { CertificateWorld } from './certificates.js'
+
+/** A missing secret is refused when the spec is stored. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function refuseBadUsers({ view, open }: CertificateWorld, routes: readonly Route[], namespace: string): void {
+  const judged = new Set<string>()
+  for (const [index, { basicAuth }] of routes.entries()) {
+    const secret = basicAuth && view.secretByName(basicAuth.secret, namespace)
+    if (secret === undefined || judged.has(secret.id)) continue
+    judged.add(secret.id)
+    const { fault } = readUsers(new TextDecoder().decode(open(secret.id)))
+    if (fault !== undefined) throw invalid(`routes[${index}].basicAuth.secret`, `in secret ${secret.name}, ${fault}`, secret.name)
+  }
+}

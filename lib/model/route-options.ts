@@ -1,0 +1,109 @@
+/** The options of a route: what the proxy does with a request besides passing it on. Pure. */
+import { isIP } from 'node:net'
+
+export interface RouteOptions {
+  /** Addresses and CIDR ranges of the only clients that are served. Others get status 403. Default: all. */
+  readonly allow?: readonly string[]
+  /** Addresses and CIDR ranges of clients that get status 403, even if `allow` has them. */
+  readonly deny?: readonly string[]
+  /** Redirects every request, with its path and query: to a host such as `example.com`, or below a URL such as `https://example.com/shop`. */
+  readonly redirectTo?: string
+  /** Lets pages of other origins call the route. The proxy answers preflight requests. */
+  readonly cors?: RouteCors
+  /** Demands a user name and a password. */
+  readonly basicAuth?: BasicAuth
+  /** Asks another service whether each request may pass. */
+  readonly forwardAuth?: ForwardAuth
+  /** The guards also cover paths that only begin with the text of `path`, such as `/apiary` for `/api`. Default false. */
+  readonly guardPrefix?: boolean
+  /** Headers that the task gets in place of the client's. An empty value removes the header. */
+  readonly requestHeaders?: Readonly<Record<string, string>>
+  /** Headers that the client gets in place of the task's. An empty value removes the header. */
+  readonly responseHeaders?: Readonly<Record<string, string>>
+  /** Keeps each client with one task, by a cookie. Default false. */
+  readonly sticky?: boolean | StickyCookie
+  /** Compresses responses with brotli or gzip. Default false. */
+  readonly compress?: boolean | Compression
+  /** How long the proxy waits for the task. */
+  readonly timeouts?: RouteTimeouts
+}
+
+export interface RouteCors {
+  /** Origins such as `https://app.example.com`, or `*` for any. */
+  readonly origins: readonly string[]
+  /** The methods that a preflight allows. */
+  readonly methods?: readonly string[]
+  /** The request headers that a preflight allows. */
+  readonly headers?: readonly string[]
+  /** The response headers that a page may read. */
+  readonly expose?: readonly string[]
+  /** Whether a page may send cookies and passwords. Default false. */
+  readonly credentials?: boolean
+  /** How long a browser may remember the answer to a preflight. */
+  readonly maxAgeMs?: number
+}
+
+export interface BasicAuth {
+  /** The name of a secret with lines `user:hash`, as `htpasswd` writes them: bcrypt, apr1 or SHA-1. */
+  readonly secret: string
+  /** Names the protected area to the client. Default `restricted`. */
+  readonly realm?: string
+  /** A header in which the task gets the user's name. */
+  readonly userHeader?: string
+  /** Keeps the header `Authorization` from the task. Default false. */
+  readonly removeHeader?: boolean
+}
+
+export interface ForwardAuth {
+  /** Gets a GET for each request, such as `http://auth:9091/verify` for the service `auth`. Status 2xx lets the request pass. */
+  readonly url: string
+  /** The only headers of the client that are sent there. Default: all. */
+  readonly requestHeaders?: readonly string[]
+  /** The headers of a 2xx answer that the task gets. A client cannot set them. */
+  readonly responseHeaders?: readonly string[]
+}
+
+export interface StickyCookie {
+  /** The cookie's name. Default: `skein-` and a digest of the service's id. */
+  readonly cookie?: string
+  /** The cookie's life. Default: the browser's session. */
+  readonly maxAgeMs?: number
+  /** Whether browsers send it only over HTTPS. Default: true if it is set over HTTPS. */
+  readonly secure?: boolean
+  /** Whether it is hidden from scripts. Default true. */
+  readonly httpOnly?: boolean
+  /** The attribute `SameSite`. Default: left to the browser. */
+  readonly sameSite?: 'lax' | 'strict' | 'none'
+  /** The attribute `Domain`. Default: only the request's host. */
+  readonly domain?: string
+}
+
+export interface Compression {
+  /** A response with a smaller `Content-Length` stays as it is. Default 1024. */
+  readonly minBytes?: number
+  /** The only media types to compress. Default: text, JSON, XML, JavaScript, WebAssembly and plain fonts. */
+  readonly types?: readonly string[]
+  /** Media types that stay as they are. */
+  readonly exceptTypes?: readonly string[]
+}
+
+export interface RouteTimeouts {
+  /** From the end of the request to the head of the response. The client then gets status 504. Default: only `idleMs` applies. */
+  readonly responseMs?: number
+  /** The longest silence in both directions during a request. 0 allows any. Default 300,000. */
+  readonly idleMs?: number
+}
+
+/** Whether an option decides who may send a request. */
+export function isGuarded({ allow, deny, basicAuth, forwardAuth }: RouteOptions): boolean {
+  return (allow ?? deny ?? basicAuth ?? forwardAuth) !== undefined
+}
+
+/**
+ * Whether forward auth leaves the cluster. A name of one or two labels, such as `auth.shop`, is always a service: if that service
+ * were missing, DNS might find a stranger's host.
+ */
+export function isOutside({ protocol, hostname }: URL): boolean {
+  const isAddress = hostname === 'localhost' || hostname.startsWith('[') || isIP(hostname) !== 0
+  return protocol !== 'http:' || isAddress || hostname.split('.').length > 2
+}
