@@ -72,7 +72,7 @@ export type {
 export type { StackChange, StackRelease } from './contract/releases.js'
 export type { ServiceVersion } from './contract/rollouts.js'
 export type { Certificate, Certificates, Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'
-export type { JobStatus, PastRun, Rollout, Service } from './contract/service-state.js'
+export type { Canary, JobStatus, PastRun, Rollout, Service } from './contract/service-state.js'
 export type { ReplaceOptions, SendOptions, SendProgress, ServiceRunOptions, Services } from './contract/services.js'
 export type {
   DeployOptions,
@@ -143,7 +143,8 @@ export {
   type UnitLogLine,
 } from './drivers/index.js'
 export type { KeyRole } from './model/access-key.js'
-export type { HealthCheck } from './model/health.js'
+export type { CanaryPolicy } from './model/canary.js'
+export type { HealthCheck, ReadyCheck } from './model/health.js'
 export type { AcmeOptions, Route } from './model/http-route.js'
 export type { Schedule, ServiceMode } from './model/mode.js'
 export type { BindMount, FilesMount, Mount, TmpfsMount, VolumeMount } from './model/mount.js'

@@ -2,10 +2,10 @@
 import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
 import type { Unit, UnitEnd } from '../drivers/driver.js'
-import { type HealthCheck, healthTimes } from '../model/health.js'
+import { type HealthCheck, healthTimes, readyDefaults } from '../model/health.js'
 import { engineLostMessage } from '../model/task.js'
 import { type ProbeTarget, probe } from './health-probe.js'
-import { type Health, healthAfter, probeDelayMs } from './health-rules.js'
+import { type Health, healthAfter, probeDelayMs, type Readiness, readinessAfter, readyDelayMs } from './health-rules.js'
 import { pauseOrThrow, within } from './waits.js'
 
 export interface HealthWatch extends ProbeTarget {
@@ -41,16 +41,45 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
   let was: Health = { state: from }
   for (;;) {
     await pauseOrThrow(clock, probeDelayMs(was, clock.now() - beganMs, times), signal)
-    const probedAtMs = clock.now()
-    const fault = await probeWithin(watch, times.timeoutMs, signal)
-    if (fault !== undefined && watch.unit.wasPausedWithin?.(clock.now() - probedAtMs)) continue
-    // The probe never reached the task. If the engine stays away, the unit ends.
-    if (fault === engineLostMessage) continue
+    const fault = await probeTask(watch, times.timeoutMs, signal)
+    if (fault === inconclusive) continue
     const health = healthAfter(was, fault, clock.now() - beganMs, times)
     onProbe(fault)
     if (health.state === 'unhealthy' || (health.state === 'healthy' && from === 'starting')) return health
     was = health
   }
+}
+
+/**
+ * Probes the ready check until the signal aborts, and calls `onProbe` whenever the task's readiness or its reason changes.
+ * @param why Why the task is not ready at first: '' if that is not known yet, and undefined if it is ready.
+ * @throws {SkeinError} ERR_SKEIN_ABORTED
+ */
+export async function watchReadiness(watch: HealthWatch, why: string | undefined, signal: AbortSignal): Promise<never> {
+  const { clock, check, onProbe } = watch
+  const { intervalMs, timeoutMs, retries } = { ...readyDefaults, ...check }
+  const beganMs = clock.now()
+  for (let was: Readiness = { why, failures: 0 }; ; ) {
+    const fault = await probeTask({ ...watch, kind: 'ready' }, timeoutMs, signal)
+    const next = fault === inconclusive ? was : readinessAfter(was, fault, retries)
+    if (next.why !== was.why && !signal.aborted) onProbe(next.why)
+    was = next
+    await pauseOrThrow(clock, readyDelayMs(was, clock.now() - beganMs, intervalMs), signal)
+  }
+}
+
+const inconclusive = Symbol('inconclusive')
+
+async function probeTask(
+  watch: HealthWatch,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<string | undefined | typeof inconclusive> {
+  const probedAtMs = watch.clock.now()
+  const fault = await probeWithin(watch, timeoutMs, signal)
+  if (fault !== undefined && watch.unit.wasPausedWithin?.(watch.clock.now() - probedAtMs)) return inconclusive
+  // The probe never reached the task. If the engine stays away, the unit ends.
+  return fault === engineLostMessage ? inconclusive : fault
 }
 
 async function probeWithin(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined> {

@@ -12,6 +12,8 @@ export interface ProbeTarget {
   readonly unit: Pick<Unit, 'exec' | 'host' | 'forwardedPorts'>
   /** Each of its ports has the `target` that the task was given. */
   readonly spec: Assigned['spec']
+  /** What messages call the check. Default 'health'. */
+  readonly kind?: 'health' | 'ready'
 }
 
 interface Address {
@@ -37,7 +39,11 @@ export async function probe(
   }
 }
 
-async function probeCommand(command: readonly string[], { unit }: ProbeTarget, signal: AbortSignal): Promise<string | undefined> {
+async function probeCommand(
+  command: readonly string[],
+  { unit, kind = 'health' }: ProbeTarget,
+  signal: AbortSignal,
+): Promise<string | undefined> {
   if (unit.exec === undefined) return "the task's driver runs no commands; use an http or tcp check"
   let output = Buffer.alloc(0)
   const onOutput = (_stream: string, data: Uint8Array): void => {
@@ -49,7 +55,7 @@ async function probeCommand(command: readonly string[], { unit }: ProbeTarget, s
     .toString()
     .replace(/[\s\p{Cc}]+/gu, ' ')
     .trim()
-  return `the health command exited with code ${code}${text === '' ? '' : ` (${text})`}`
+  return `the ${kind} command exited with code ${code}${text === '' ? '' : ` (${text})`}`
 }
 
 function addressOf(given: number | string | undefined, { unit, spec }: ProbeTarget): Address {

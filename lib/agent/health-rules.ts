@@ -30,11 +30,32 @@ export function healthAfter(was: Health, fault: string | undefined, ageMs: numbe
 }
 
 /** The message of a task that ended before its first probe passed. A lost engine keeps its message, which planners recognise. */
-export function endedUnhealthyText({ code, why = `exited with code ${code}` }: UnitEnd): string {
-  return why === engineLostMessage ? why : `${why} before it was healthy`
+export function endedUnhealthyText({ code, why = `exited with code ${code}` }: UnitEnd, goal = 'healthy'): string {
+  return why === engineLostMessage ? why : `${why} before it was ${goal}`
 }
 
 /** At the start the delay grows with the task's age, so that a quick program is found healthy quickly. */
 export function probeDelayMs({ state }: Health, ageMs: number, { intervalMs, startIntervalMs }: HealthTimes): number {
   return state === 'starting' ? Math.min(startIntervalMs, Math.max(firstDelayMs, ageMs / 2)) : intervalMs
+}
+
+export interface Readiness {
+  /** Why the task gets no traffic. Undefined while it is ready. */
+  readonly why: string | undefined
+  /** Failed probes in a row. */
+  readonly failures: number
+}
+
+/** @param fault Why the probe failed, or undefined if it passed. */
+export function readinessAfter(was: Readiness, fault: string | undefined, retries: number): Readiness {
+  if (fault === undefined) return { why: undefined, failures: 0 }
+  const failures = was.failures + 1
+  if (was.why === undefined) return { why: failures < retries ? undefined : fault, failures }
+  // Each new reason is a write to the log, and a command's output may differ every time. So reasons change ever more seldom.
+  return { why: was.why === '' || Number.isInteger(Math.log2(failures)) ? fault : was.why, failures }
+}
+
+/** A task that fails is probed often, so that it leaves the traffic soon and returns soon. */
+export function readyDelayMs({ failures }: Readiness, ageMs: number, intervalMs: number): number {
+  return failures === 0 ? intervalMs : Math.min(intervalMs, 1_000, Math.max(firstDelayMs, ageMs / 2))
 }

@@ -11,9 +11,17 @@ import type { Random } from '../base/random.js'
 import type { AssignedTask, TaskReport } from '../contract/peers/session.js'
 import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
 import { abilitiesOf, unmetNeed } from '../model/driver-abilities.js'
-import { changesHealth, effectiveHealth, failingWords, type HealthCheck, startingMessage } from '../model/health.js'
+import {
+  changesHealth,
+  effectiveHealth,
+  failingWords,
+  type HealthCheck,
+  isUnready,
+  startingMessage,
+  unreadyWords,
+} from '../model/health.js'
 import { type DesiredState, engineLostMessage, isTerminal, neverStartedMessage } from '../model/task.js'
-import { type HealthResult, watchHealth } from './health-check.js'
+import { type HealthResult, watchHealth, watchReadiness } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
 import { isStopWanted, laterDesired, next, type Observation, observe, type StepResult } from './task-states.js'
 import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
@@ -38,7 +46,7 @@ export interface TaskRunnerOptions {
   readonly predecessors: () => readonly Promise<unknown>[]
   /** Stores a state. The runner waits for this before it acts on the state. */
   readonly record: (report: TaskReport) => Promise<void>
-  /** Called when the running task begins or ceases to fail its probes. That change of `report` is not stored. */
+  /** Called when the task begins or ceases to fail its probes. The runner does not wait until that change of `report` is stored. */
   readonly healthChanged: () => void
   /** Fires with the reason when this peer starts to shut down. */
   readonly ending: AbortSignal
@@ -105,12 +113,17 @@ export class TaskRunner {
   #fenced: string | undefined
   /** Why the health check gave up on the task. */
   #failedHealth: string | undefined
+  /** Why the last probe of the health check failed. */
+  #healthFault: string | undefined
+  /** Why the task is not ready. */
+  #unready: string | undefined
   #ended: Promise<void> | undefined
 
   constructor(options: TaskRunnerOptions) {
     this.#options = options
     this.#report = options.report
     this.#desired = options.task.desired
+    if (isUnready(options.report)) this.#unready = options.report.message.slice(unreadyWords.length)
     if (isStopWanted(this.#desired)) this.#stopWanted.abort()
     if (options.unit !== undefined) this.#hold(options.unit)
   }
@@ -286,11 +299,16 @@ export class TaskRunner {
         for (const ended of this.#options.predecessors()) await abortable(ended, signal, 'start')
         await abortable(this.#unit.start(signal), signal, 'start')
       }
-      const health = await this.#watchHealth(this.#unit, 'starting')
+      const first = await this.#watchHealth(this.#unit, 'starting')
+      const isAlive = first === undefined || first.state === 'healthy'
+      const awaitsReady = isAlive && this.#options.task.spec.ready !== undefined
+      const health = awaitsReady ? await this.#untilReady(this.#unit) : first
       if (health?.state === 'unhealthy') return undefined
       if (health?.state !== 'ended') return { type: 'started' }
       const end = endOf(health.end)
-      return (await this.#endsWithPeer(end)) ? undefined : { type: 'ended', code: end.code, why: endedUnhealthyText(end) }
+      return (await this.#endsWithPeer(end))
+        ? undefined
+        : { type: 'ended', code: end.code, why: endedUnhealthyText(end, awaitsReady ? 'ready' : 'healthy') }
     } catch (error) {
       return signal.aborted ? undefined : { type: 'refused', why: messageOf(error) }
     }
@@ -302,6 +320,10 @@ export class TaskRunner {
     try {
       if (this.#unit === undefined) return { type: 'refused', why: 'its unit was lost' }
       if (this.#drained === undefined) this.#options.traffic?.open(this.task, this.#unit)
+      if (this.#unready !== undefined) this.#options.traffic?.setHealth(this.#report.id, 'unready')
+      if (this.#options.task.spec.ready !== undefined)
+        // Only an abort ends the watch.
+        this.#watchReadiness(this.#unit, this.#unready, AbortSignal.any([signal, over.signal])).catch(() => {})
       void this.#failAfterExit(this.#unit, over.signal)
       if ((await this.#watchHealth(this.#unit, 'healthy'))?.state === 'unhealthy') return undefined
       const end = endOf(await abortable(this.#unit.wait(), signal, 'wait'))
@@ -327,24 +349,61 @@ export class TaskRunner {
   }
 
   /** Resolves with undefined if the task has no health check. After the result `unhealthy`, the loop stops the task. */
-  async #watchHealth(unit: Unit, from: 'starting' | 'healthy'): Promise<HealthResult | undefined> {
+  async #watchHealth(
+    unit: Unit,
+    from: 'starting' | 'healthy',
+    signal = this.#stopWanted.signal,
+  ): Promise<HealthResult | undefined> {
     const { node, clock } = this.#options
     const check = this.#check
     if (check === undefined) return undefined
     const result = await watchHealth(
       { unit, spec: assignedOf(this.task, node).spec, check, clock, onProbe: (fault) => this.#probed(fault) },
       from,
-      this.#stopWanted.signal,
+      signal,
     )
     if (result.state === 'unhealthy') this.#failedHealth = result.why
     return result
   }
 
-  #probed(fault: string | undefined): void {
-    const report = {
-      ...this.#report,
-      message: fault === undefined ? 'healthy again' : `${failingWords}: ${fault}`.slice(0, messageMaxChars),
+  /** Resolves with undefined once the task is ready. That may take any time, so the health check goes on meanwhile. */
+  async #untilReady(unit: Unit): Promise<HealthResult | undefined> {
+    const [over, ready] = [new AbortController(), deferred<undefined>()]
+    const signal = AbortSignal.any([this.#stopWanted.signal, over.signal])
+    const ended = async (): Promise<HealthResult> =>
+      (await this.#watchHealth(unit, 'healthy', signal)) ?? { state: 'ended', end: await unit.wait() }
+    try {
+      return await Promise.race([ready.promise, ended(), this.#watchReadiness(unit, '', signal, () => ready.resolve(undefined))])
+    } finally {
+      over.abort()
     }
+  }
+
+  #watchReadiness(unit: Unit, why: string | undefined, signal: AbortSignal, onReady?: () => void): Promise<never> {
+    const { node, clock, task, traffic } = this.#options
+    const onProbe = (fault: string | undefined): void => {
+      this.#unready = fault
+      traffic?.setHealth(task.id, fault === undefined ? 'healthy' : 'unready')
+      this.#reportChecks('ready again')
+      if (fault === undefined) onReady?.()
+    }
+    return watchReadiness(
+      { unit, spec: assignedOf(this.task, node).spec, check: task.spec.ready ?? {}, clock, onProbe },
+      why,
+      signal,
+    )
+  }
+
+  #probed(fault: string | undefined): void {
+    this.#healthFault = fault
+    this.#reportChecks('healthy again')
+  }
+
+  /** @param recovered The message if both checks pass. */
+  #reportChecks(recovered: string): void {
+    const failing = this.#healthFault === undefined ? recovered : `${failingWords}: ${this.#healthFault}`
+    const message = this.#unready === undefined ? failing : `${unreadyWords}${this.#unready}`
+    const report = { ...this.#report, message: message.slice(0, messageMaxChars) }
     if (!changesHealth(this.#report, report)) return
     this.#report = report
     this.#options.healthChanged()

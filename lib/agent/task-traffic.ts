@@ -13,8 +13,8 @@ export interface TaskTraffic {
   reserve(task: AssignedTask, signal: AbortSignal): Promise<readonly number[]>
   /** The task runs and may get connections. */
   open(task: AssignedTask, unit: Unit): void
-  /** An unhealthy task gets new connections only if no other task takes them. */
-  setHealth(task: string, health: 'healthy' | 'unhealthy'): void
+  /** An unhealthy task gets new connections only if no other task takes them. An unready task gets none. */
+  setHealth(task: string, health: 'healthy' | 'unhealthy' | 'unready'): void
   /** Stops new connections and waits, within a limit, for the open ones. Never rejects. Undefined if there can be none. */
   drain(task: string, signal: AbortSignal): Promise<void> | undefined
   /** The task has ended. */

@@ -359,6 +359,8 @@ export class Worker {
       healthChanged: () => {
         this.#saw(runner)
         this.#options.reporter.update(runner.report)
+        // A kept task must not return to the traffic through a restart of the peer. If the write fails, the first probes decide.
+        if (task.spec.ready) this.#options.db.write({ put: [{ task: runner.task, report: runner.report }] }).catch(() => {})
       },
       record: (report) => this.#record(runner.task, report),
       clock,
@@ -458,8 +460,8 @@ function mayRun({ state }: TaskReport): boolean {
 function afterRestart({ task, report }: TaskRow, unit: Unit | undefined): TaskReport {
   if (!reportable.has(report.state)) return { ...report, state: reportableState(report.state) }
   if (!mayRun(report)) return report
-  // A recovered task that was never healthy must still pass its check.
-  if (unit && effectiveHealth(task.spec.health, unit.imageHealth)) return report
+  // A recovered task that was never healthy must still pass its checks.
+  if (unit && (task.spec.ready ?? effectiveHealth(task.spec.health, unit.imageHealth))) return report
   if (unit) return report.state === 'running' ? report : { id: report.id, state: 'running', message: 'taken over' }
   return { id: report.id, state: isStopWanted(task.desired) ? 'shutdown' : 'failed', message: restartedMessage }
 }

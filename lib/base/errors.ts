@@ -114,8 +114,13 @@ export interface ErrorDetail {
   ERR_SKEIN_TASK_REJECTED: { readonly task: string }
   /** A rollout failed, and the service runs its last good version again; `lines` are the failed task's last. */
   ERR_SKEIN_ROLLED_BACK: { readonly task: unknown; readonly reason: string; readonly lines: readonly string[] }
-  /** A rollout or rollback is paused, after a failure or on request. */
-  ERR_SKEIN_UPDATE_PAUSED: { readonly task: unknown; readonly reason: string; readonly lines: readonly string[] }
+  /** A rollout or rollback is paused, after a failure or on request; or the manual canary of `canaryOf` waits for its promotion. */
+  ERR_SKEIN_UPDATE_PAUSED: {
+    readonly task: unknown
+    readonly reason: string
+    readonly lines: readonly string[]
+    readonly canaryOf?: string
+  }
   /** Slots used up their restart attempts; `task` is the failing one. */
   ERR_SKEIN_TASKS_EXHAUSTED: { readonly task: unknown }
   /** The wait timed out because a task is not running or a process has not ended. The change is not undone. */

@@ -19,7 +19,8 @@ Exit codes:
   1    refused or failed
   2    wrong usage
   3    rolled back
-  4    rollout paused, restart attempts exhausted, or a job's run failed
+  4    rollout paused, restart attempts exhausted, or a job's run failed;
+       or a canary waits for skein rollout promote
   5    no quorum, or nobody reachable
   6    a plan with --exit-code has changes
   124  timed out; what was asked for may still happen

@@ -15,6 +15,11 @@ export function integer(text: string): number {
   throw new InvalidArgumentError('Expected a whole number.')
 }
 
+export function percent(text: string): number {
+  if (/^\d{1,3}(?:\.\d{1,9})?%?$/.test(text) && Number.parseFloat(text) <= 100) return Number.parseFloat(text)
+  throw new InvalidArgumentError('Expected a number from 0 to 100, as 10.')
+}
+
 export function ratio(text: string): number {
   if (/^\d?\.?\d{1,9}$/.test(text) && Number(text) <= 1) return Number(text)
   throw new InvalidArgumentError('Expected a number from 0 to 1, as 0.2.')

@@ -111,6 +111,18 @@ export function servicesOver(calls: Calls): PlainCalls['services'] {
     pauseRollout: (ref, o) => call('rollouts.steer', { ref, action: 'pause' }, o, { name: 'services.pauseRollout' }),
     resumeRollout: (ref, o) =>
       changed(o, () => call('rollouts.steer', { ref, action: 'resume' }, o, { ...waiting, name: 'services.resumeRollout' })),
+    promoteRollout: (ref, o) =>
+      changed(
+        o,
+        () => call('rollouts.decide', { ref, action: 'promote' }, o, { ...waiting, name: 'services.promoteRollout' }),
+        'deploy',
+      ),
+    abortRollout: (ref, o) =>
+      changed(
+        o,
+        () => call('rollouts.decide', { ref, action: 'abort' }, o, { ...waiting, name: 'services.abortRollout' }),
+        'deploy',
+      ),
     plan: async (spec, o) =>
       (
         await planned([spec], o, (specs) => call('rollouts.plan', { specs, missing: 'refuse' }, o, { name: 'services.plan' }))

@@ -1,4 +1,5 @@
 /** Reads `deploy:` of a service. */
+import type { CanaryPolicy } from '../model/canary.js'
 import type { Placement, RestartPolicy, ServiceSpec } from '../model/service.js'
 import { type Field, readCount, readCpus, readDuration, readFlag, readMemory, readText, readTexts, wrong } from './fields.js'
 import { knownDeployKeys, knownReservationKeys } from './keys.js'
@@ -24,8 +25,10 @@ export function deployReader(driver: { readonly runsContainer: boolean }) {
         return driver.runsContainer ? withNodeLabels(placement, field, findings) : placement
       },
       resources: mapOf({ limits: mapOf({ ...amounts, pids }), reservations: mapOf(amounts, knownReservationKeys) }),
-      update_config: policyReader(choiceOf('rollback', 'pause', 'continue')),
-      rollback_config: policyReader(readRollbackAction),
+      update_config: policyReader(choiceOf('rollback', 'pause', 'continue'), readCanary),
+      rollback_config: policyReader<'pause' | 'continue', never>(readRollbackAction, (field, findings) =>
+        report(field, 'a rollback has no canary', findings),
+      ),
       'x-skein-deadline': readDuration,
       'x-skein-min-running': readCount,
       'x-skein-parallel': readCount,
@@ -96,7 +99,7 @@ function withNodeLabels(placement: Placement, field: Field, findings: Findings):
   return { ...placement, ...defined({ constraints: placement.constraints?.map(mapped), spread: placement.spread?.map(mapped) }) }
 }
 
-function policyReader<Action extends string>(readAction: Reader<Action>) {
+function policyReader<Action extends string, Canary>(readAction: Reader<Action>, readOwnCanary: Reader<Canary>) {
   const readKeys = mapOf({
     parallelism: readCount,
     delay: readDuration,
@@ -105,6 +108,7 @@ function policyReader<Action extends string>(readAction: Reader<Action>) {
     monitor: readDuration,
     max_failure_ratio: readRatio,
     'x-skein-progress-deadline': readDuration,
+    'x-skein-canary': readOwnCanary,
   })
   return (field: Field, findings: Findings) => {
     const given = readKeys(field, findings)
@@ -116,8 +120,29 @@ function policyReader<Action extends string>(readAction: Reader<Action>) {
       monitorMs: given.monitor,
       maxFailureRatio: given.max_failure_ratio,
       progressDeadlineMs: given['x-skein-progress-deadline'],
+      canary: given['x-skein-canary'],
     })
   }
+}
+
+const isWord = ({ source }: Field, word: string): boolean => source.kind === 'scalar' && source.text === word
+
+const readCanaryKeys = mapOf({
+  replicas: (field, findings) => (isWord(field, 'all') ? ('all' as const) : readCount(field, findings)),
+  percent: readPercent,
+  promote: (field, findings) => (isWord(field, 'manual') ? ('manual' as const) : readDuration(field, findings)),
+  max_error_rate: readRatio,
+})
+
+function readCanary(field: Field, findings: Findings): CanaryPolicy {
+  const { max_error_rate: maxErrorRate, ...rest } = readCanaryKeys(field, findings)
+  return { ...rest, ...defined({ maxErrorRate }) }
+}
+
+function readPercent(field: Field, findings: Findings): number | undefined {
+  const text = field.source.kind === 'scalar' ? field.source.text : ''
+  const percent = /^\d{1,3}(?:\.\d{1,9})?%?$/.test(text) ? Number.parseFloat(text) : Number.NaN
+  return percent <= 100 ? percent : wrong(field, 'a number from 0 to 100', findings)
 }
 
 /** Files often share one anchor between `update_config` and `rollback_config`, so `rollback` is not an error. */

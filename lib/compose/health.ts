@@ -1,9 +1,11 @@
-/** Reads `healthcheck:` of a service. */
-import type { HealthCheck } from '../model/health.js'
+/** Reads `healthcheck:` and `x-skein-ready:` of a service. */
+import type { HealthCheck, ReadyCheck } from '../model/health.js'
 import { type Field, readCount, readDuration, readFlag, readText, wrong } from './fields.js'
 import type { Findings } from './notes.js'
 import { defined, listOf, mapOf, readScalar, unlessEmpty } from './readers.js'
 
+const readHttp = mapOf({ path: readText, port: readPort })
+const readTcp = mapOf({ port: readPort })
 const readKeys = mapOf({
   test: readTest,
   disable: readFlag,
@@ -12,8 +14,8 @@ const readKeys = mapOf({
   retries: readCount,
   start_period: readDuration,
   start_interval: readDuration,
-  'x-skein-http': mapOf({ path: readText, port: readPort }),
-  'x-skein-tcp': mapOf({ port: readPort }),
+  'x-skein-http': readHttp,
+  'x-skein-tcp': readTcp,
 })
 
 export function readHealth(field: Field, findings: Findings): HealthCheck | undefined {
@@ -32,6 +34,26 @@ export function readHealth(field: Field, findings: Findings): HealthCheck | unde
       startIntervalMs: times.start_interval || undefined,
     }),
   )
+}
+
+const readReadyKeys = mapOf({
+  test: readTest,
+  http: readHttp,
+  tcp: readTcp,
+  // The block may be a copy of `healthcheck:`.
+  'x-skein-http': readHttp,
+  'x-skein-tcp': readTcp,
+  disable: readFlag,
+  interval: readDuration,
+  timeout: readDuration,
+  retries: readCount,
+})
+
+export function readReady(field: Field, findings: Findings): ReadyCheck | undefined {
+  const given = readReadyKeys(field, findings)
+  const { test, http = given['x-skein-http'], tcp = given['x-skein-tcp'], interval, timeout, retries } = given
+  if (given.disable === true || test === 'none') return undefined
+  return defined({ command: test, http: http && { path: '/', ...http }, tcp, intervalMs: interval, timeoutMs: timeout, retries })
 }
 
 function readTest(field: Field, findings: Findings): readonly string[] | 'none' | undefined {

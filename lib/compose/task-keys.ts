@@ -1,6 +1,8 @@
 /** The keys of a service that each set one field of its task. Such a key needs only its row here. */
+
 import type { TaskTemplate } from '../model/service.js'
 import { type Field, readDuration, readText } from './fields.js'
+import { readReady } from './health.js'
 import type { Findings } from './notes.js'
 import type { Reader } from './readers.js'
 
@@ -12,6 +14,7 @@ const rows = {
   stop_signal: { field: 'stopSignal', read: readSignal },
   stop_grace_period: { field: 'stopGraceMs', read: readDuration },
   'x-skein-self-fence-after': { field: 'selfFenceAfterMs', read: readDuration },
+  'x-skein-ready': { field: 'ready', read: readReady },
 } as const satisfies Record<string, Row>
 
 type Key = keyof typeof rows

@@ -44,6 +44,16 @@ export interface ServiceRollouts {
   pauseRollout(ref: string, o?: Call): Promise<Service>
   /** Continues a paused rollout, and tries its failed slots again. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
   resumeRollout(ref: string, o?: WaitingCall): Promise<Service>
+  /**
+   * Lets a canary's version replace the other tasks. Promoting twice changes nothing.
+   * @throws ERR_SKEIN_PRECONDITION if the last rollout had no canary, or was rolled back
+   */
+  promoteRollout(ref: string, o?: WaitingCall): Promise<Service>
+  /**
+   * Fails an unfinished update, with or without a canary, and restores the last good version.
+   * @throws ERR_SKEIN_PRECONDITION if no update is unfinished, or if no version was good
+   */
+  abortRollout(ref: string, o?: WaitingCall): Promise<Service>
   /** Works out what creating or updating the service named `spec.name` would do. Changes nothing. */
   plan(spec: ServiceSpec, o?: Call): Promise<ServicePlan>
   /**
@@ -72,6 +82,14 @@ export const rolloutVerbs = {
     access: 'operators',
     keyRole: 'deployer',
     level: 3,
+  }),
+  'rollouts.decide': verb({
+    params: v.strictObject({ ref, action: v.picklist(['promote', 'abort']) }),
+    result: returns<Service>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
   }),
   'rollouts.versions': verb({
     params: byRef,

@@ -25,11 +25,18 @@ export interface Service extends Meta {
   readonly desired: number
   /** The slots that have a running task. */
   readonly running: number
+  /** Only with a ready check: the running tasks that pass it. */
+  readonly ready?: number
   /** Only for a job: its runs. */
   readonly job?: JobStatus
   /** Set while a dependency or the pre-deploy task holds back the current version. `stuck`: no progress is in sight. */
-  readonly gate?: { readonly state: 'waiting' | 'stuck' | 'failed'; readonly failedTask?: string }
-  /** Why the current version has no tasks, or why the job failed. */
+  readonly gate?: {
+    readonly state: 'waiting' | 'stuck' | 'failed'
+    readonly failedTask?: string
+    /** The name of a service whose manual canary must be promoted first. */
+    readonly canaryOf?: string
+  }
+  /** Why the current version has no tasks, why a task is not ready, or why the job failed. */
   readonly why?: string
 }
 
@@ -57,8 +64,20 @@ export interface Rollout {
   readonly failedTask?: string
   /** Set for a rollback: the abandoned and the restored spec version. */
   readonly rollback?: { readonly from: number; readonly to: number; readonly isAutomatic: boolean }
+  /** Set if the rollout began with a canary. The phase stays `updating` until the rollout has ended. */
+  readonly canary?: Canary
   /** The service was deployed or scaled after its rollback, so `converge` no longer reports the rollback. */
   readonly isDismissed?: boolean
+}
+
+/** The canary of a rollout. `spec.update.canary` has its settings. */
+export interface Canary {
+  /** `watching`: a timed canary serves. `waiting`: a manual canary serves, and waits for `promoteRollout` or `abortRollout`. */
+  readonly state: 'starting' | 'watching' | 'waiting' | 'promoted'
+  /** When a timed canary is promoted. Set in the state `watching`. */
+  readonly promoteAt?: Date
+  /** Why the canary was promoted, with the numbers of requests. */
+  readonly reason?: string
 }
 
 /** The current or last run of a job. */

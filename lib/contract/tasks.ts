@@ -50,6 +50,8 @@ export interface Task extends Meta {
   readonly away: boolean
   /** The task belongs to a global service, and its node takes no tasks now. Its slot is neither restarted nor updated. */
   readonly suspended?: true
+  /** Only for a starting or running task with a ready check: whether it passes. If not, `why` has the reason. */
+  readonly ready?: boolean
 }
 
 /** Explains a task's state in one line. For a pending task, `placement` counts nodes per reason, summing to `evaluated`. */

@@ -45,8 +45,11 @@ export interface GoalOutcome extends NamedGoal {
 export interface ServiceOutcome {
   /** The service as it was last read. */
   readonly service: Service
-  /** `under-way`: the call did not wait, or was aborted. `superseded`: another write has replaced this one. */
-  readonly state: 'converged' | 'under-way' | 'rolled-back' | 'paused' | 'superseded' | 'timed-out' | 'failed'
+  /**
+   * `under-way`: the call did not wait, or was aborted. `superseded`: another write has replaced this one. `canary`: a manual
+   * canary waits for its promotion.
+   */
+  readonly state: 'converged' | 'under-way' | 'rolled-back' | 'paused' | 'canary' | 'superseded' | 'timed-out' | 'failed'
   /** The end of the wait, with its error if it failed. Undefined in the state `under-way`. */
   readonly waited: GoalOutcome | undefined
 }

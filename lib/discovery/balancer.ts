@@ -26,23 +26,33 @@ export class Balancer {
   readonly #withdrawn = new Set<string>()
   /** The next position for round robin, by service. */
   readonly #turns = new Map<string, number>()
+  /** With one position for both versions, a share of 50 percent would skip every second task. */
+  readonly #canaryTurns = new Map<string, number>()
+  /** By service, the percent of a choice that is owed to its canaries. */
+  readonly #owed = new Map<string, number>()
 
   constructor(catalog: Catalog, random: Random) {
     this.#catalog = catalog
     this.#random = random
     catalog.observe(({ removed }) => {
-      for (const id of removed) for (const each of [this.#avoidedUntilMs, this.#withdrawn, this.#turns]) each.delete(id)
+      for (const id of removed)
+        for (const each of [this.#avoidedUntilMs, this.#withdrawn, this.#turns, this.#canaryTurns, this.#owed]) each.delete(id)
     })
   }
 
   /** @param tried Ids of tasks to leave out. */
-  pick({ service, balance, source = '', prefer }: Choice, nowMs: number, tried?: ReadonlySet<string>): CatalogTask | undefined {
-    const tasks = this.#candidates(service, nowMs, tried)
-    if (tasks.length <= 1) return tasks[0]
-    const preferred = prefer === undefined ? undefined : tasks.find(({ id }) => id === prefer)
+  pick(choice: Choice, nowMs: number, tried?: ReadonlySet<string>): CatalogTask | undefined {
+    const { service, balance, source = '', prefer } = choice
+    const all = this.#candidates(service, nowMs, tried)
+    if (all.length <= 1) return all[0]
+    const preferred = prefer === undefined ? undefined : all.find(({ id }) => id === prefer)
     if (preferred !== undefined) return preferred
+    const tasks = this.#ofOneVersion(all, choice)
+    if (tasks.length === 1) return tasks[0]
     if (balance === 'source') return bySource(tasks, source)
-    return balance === 'round-robin' ? this.#nextInTurn(service, tasks) : this.#lessBusyOfTwo(tasks)
+    return balance === 'round-robin'
+      ? this.#nextInTurn(service, tasks, tasks !== all && tasks[0]?.canary ? this.#canaryTurns : this.#turns)
+      : this.#lessBusyOfTwo(tasks)
   }
 
   /** Counts a connection or request that begins (1) or ends (-1). */
@@ -82,9 +92,27 @@ export class Balancer {
     return [preferred, alive].find((tasks) => tasks.length > 0) ?? allowed
   }
 
-  #nextInTurn(service: string, tasks: readonly CatalogTask[]): CatalogTask | undefined {
-    const turn = this.#turns.get(service) ?? 0
-    this.#turns.set(service, turn + 1)
+  /** Gives canaries their share. A version without a candidate leaves its share to the other. */
+  #ofOneVersion(tasks: readonly CatalogTask[], { service, balance, source = '' }: Choice): readonly CatalogTask[] {
+    const percent = this.#catalog.service(service)?.canary?.percent
+    if (percent === undefined) return tasks
+    const canaries = tasks.filter(({ canary }) => canary !== undefined)
+    if (canaries.length === 0 || canaries.length === tasks.length) return tasks
+    const isDue =
+      balance === 'source' ? (mix(seedOf(source)) >>> 0) % 10_000 < percent * 100 : this.#isCanaryDue(service, percent)
+    return isDue ? canaries : tasks.filter(({ canary }) => canary === undefined)
+  }
+
+  /** Unlike chance, a running sum gives the exact share also to a few requests. */
+  #isCanaryDue(service: string, percent: number): boolean {
+    const owed = (this.#owed.get(service) ?? this.#random() * 100) + percent
+    this.#owed.set(service, owed % 100)
+    return owed >= 100
+  }
+
+  #nextInTurn(service: string, tasks: readonly CatalogTask[], turns: Map<string, number>): CatalogTask | undefined {
+    const turn = turns.get(service) ?? 0
+    turns.set(service, turn + 1)
     return tasks[turn % tasks.length]
   }
 
@@ -99,8 +127,12 @@ export class Balancer {
 
 /** Rendezvous hashing: every node picks the same task for a client, and the loss of a task moves only that task's clients. */
 function bySource(tasks: readonly CatalogTask[], source: string): CatalogTask {
-  // A listener on all addresses sees an IPv4 client in its IPv6 form.
-  const seed = hashText(source.replace(/^::ffff:/, ''))
+  const seed = seedOf(source)
   const weighed = tasks.map((task) => ({ task, weight: mix(hashText(task.id, seed)) }))
   return weighed.reduce((best, each) => (each.weight > best.weight ? each : best)).task
+}
+
+function seedOf(source: string): number {
+  // A listener on all addresses sees an IPv4 client in its IPv6 form.
+  return hashText(source.replace(/^::ffff:/, ''))
 }

@@ -37,7 +37,7 @@ export function endpointsOf(
     if (task === undefined || !isAskedFor(filter, task.service, row)) continue
     const key = endpointKey(row.owner, row.task)
     const published = catalog?.service(task.service)?.ports.filter((port) => port.published !== undefined) ?? []
-    const endpoint = merged(found.get(key), row, task, isUsable(row))
+    const endpoint = merged(found.get(key), row, task, isUsable(row) && !catalog?.task(row.task)?.isWithheld)
     found.set(key, published.length === 0 ? endpoint : { ...endpoint, published })
   }
   return withoutFailing([...found.values()]).sort(byServiceAndSlot)

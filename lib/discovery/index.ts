@@ -5,6 +5,7 @@
  * @module
  */
 export { Balancer, type Choice } from './balancer.js'
+export { CanaryCounter } from './canary-counter.js'
 export { Catalog } from './catalog.js'
 export { byServiceAndSlot, differences, endpointKey, endpointsOf, type HeldRow } from './endpoints.js'
 export { findPort, type PortRef, portRefOf } from './port-ref.js'

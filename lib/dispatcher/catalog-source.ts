@@ -4,14 +4,15 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Endpoint } from '../contract/networks.js'
 import type { CatalogService, CatalogTask, CatalogUpdate } from '../model/catalog.js'
 import { isContainer } from '../model/driver-abilities.js'
-import { isFailing } from '../model/health.js'
-import type { ResolvedServiceSpec } from '../model/service.js'
+import { isFailing, isUnready } from '../model/health.js'
+import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { stackLabel } from '../model/stack-label.js'
 import { isTerminal, rank, type Task, taskId } from '../model/task.js'
 import type { Change } from '../store/changes.js'
 import { pemOf } from '../store/nouns/service/http-routes.js'
 import type { View } from '../store/view.js'
 import type { OpenSecret } from './assignments.js'
+import { canaryEntryOf, canaryKeyOf, canaryMarksOf } from './canary-entries.js'
 import { standInId, withGuardsHidden } from './guarded-routes.js'
 
 /** A worker that is more changes behind than half of this number may receive the whole table again. */
@@ -37,7 +38,7 @@ export class CatalogSource {
   apply(view: View, changes: readonly Change[]): boolean {
     const before = this.#version
     for (const change of changes) {
-      if (change.kind === 'service') this.#readService(view, (change.type === 'set' ? change.object : change.was).id)
+      if (change.kind === 'service') this.#readService(view, (change.type === 'set' ? change.object : change.was).id, change.was)
       else if (this.#services.size + this.#tasks.size === 0) continue
       else if (change.kind === 'task') this.#readTask(view, change.type === 'set' ? change.object : change.was)
       else if (change.kind === 'node' && change.was !== undefined)
@@ -81,13 +82,15 @@ export class CatalogSource {
     }
   }
 
-  #readService(view: View, id: string): void {
+  #readService(view: View, id: string, was?: Service): void {
     const wasRouted = this.#services.has(id)
     const entry = serviceEntryOf(view, id)
     const [sent, standIn] = entry === undefined ? [] : withGuardsHidden({ ...entry, ...httpOf(view, id, this.#open) })
     this.#set(this.#services, id, sent)
     this.#set(this.#services, standInId(id), standIn)
-    if (wasRouted !== this.#services.has(id)) for (const task of view.tasksOfService(id)) this.#readTask(view, task)
+    const movesCanaries = canaryKeyOf(was) !== canaryKeyOf(view.service(id))
+    if (wasRouted !== this.#services.has(id) || movesCanaries)
+      for (const task of view.tasksOfService(id)) this.#readTask(view, task)
   }
 
   #readTask(view: View, changed: Task): void {
@@ -114,7 +117,15 @@ function serviceEntryOf(view: View, id: string): CatalogService | undefined {
   const { task, ports = [], drainMs } = spec
   const { namespace, networks, container: { aliases } = {} } = task
   const names = namespace === undefined ? namesOf(spec) : { name: id, tenant: { namespace, ...namesOf(spec) } }
-  return { id, ...names, ...(aliases && { aliases }), networks, ports, ...(drainMs !== undefined && { drainMs }) }
+  return {
+    id,
+    ...names,
+    ...(aliases && { aliases }),
+    networks,
+    ports,
+    ...(drainMs !== undefined && { drainMs }),
+    ...(service && canaryEntryOf(service)),
+  }
 }
 
 function namesOf({ name, labels }: ResolvedServiceSpec): Pick<CatalogService, 'name' | 'stack'> {
@@ -140,17 +151,20 @@ function httpOf(view: View, id: string, open: OpenSecret): Pick<CatalogService, 
 function taskEntryOf(view: View, task: Task): CatalogTask | undefined {
   const node = task.node === undefined ? undefined : view.node(task.node)
   if (node === undefined || node.state === 'down' || isTerminal(task.observed)) return undefined
+  const canary = canaryMarksOf(view, task)
   return {
     id: taskId(task),
     service: task.service,
     node: node.id,
     address: node.address,
-    state: stateOf(task),
-    ...(isFailing(task) && { isFailing: true }),
+    state: stateOf(task, canary),
+    ...(isFailing(task) && !isUnready(task) && { isFailing: true }),
+    ...(task.observed === 'running' && isUnready(task) && { isUnready: true }),
+    ...canary,
   }
 }
 
-function stateOf(task: Task): CatalogTask['state'] {
+function stateOf(task: Task, { isWithheld }: Pick<CatalogTask, 'isWithheld'>): CatalogTask['state'] {
   if (rank(task.desired) > rank('running')) return 'draining'
-  return task.observed === 'running' ? 'ready' : 'starting'
+  return task.observed === 'running' && !isUnready(task) && !isWithheld ? 'ready' : 'starting'
 }

@@ -29,6 +29,7 @@ import { foundingOps } from './joining/founding-ops.js'
 import { addressesFor, joinStringFor } from './joining/invite.js'
 import { JoinServer } from './joining/join-server.js'
 import { KeyLinks } from './joining/key-links.js'
+import { CanaryWatch } from './keepers/canary-watch.js'
 import { EphemeralKeeper } from './keepers/ephemeral-keeper.js'
 import { EventRecorder } from './keepers/event-recorder.js'
 import { ImageKeeper } from './keepers/image-keeper.js'
@@ -462,10 +463,12 @@ export class Manager {
       dial: this.#o.dial,
       confirm: () => this.#confirm(term),
     })
+    const canaries = new CanaryWatch({ store: this.store, clock, proxies: this.#proxies })
     const reconciler = new Reconciler({
       view: () => this.store.view(),
       time: this.store.time,
-      onChange: (listener) => this.#onPlannedChange(listener),
+      onChange: (listener) => this.#onPlannedChange(listener, canaries),
+      traffic: canaries.trafficOf,
       submit: (ops) => this.store.submit(ops, { by: 'leader' }),
       clock,
       silence: Object.assign((node: string) => dispatcher.silentMs(node), {
@@ -497,6 +500,7 @@ export class Manager {
       { name: 'dispatcher', start: () => this.#startDispatcher(dispatcher), stop: () => dispatcher.stop() },
       { name: 'reconciler', start: () => this.#startReconciler(reconciler), stop: () => reconciler.stop() },
       roles,
+      canaries,
       new KeyExpiry({ store: this.store, clock, logger }),
       new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
       new LevelKeeper({ store: this.store, clock, logger, expect: this.#o.expect }),
@@ -514,12 +518,13 @@ export class Manager {
   }
 
   /** Follows everything that planners read. Key writes are no part of that, and may happen a thousand times a second. */
-  #onPlannedChange(listener: () => void): () => void {
+  #onPlannedChange(listener: () => void, canaries: CanaryWatch): () => void {
     const undo = [
       this.store.onChange((changes) => {
         if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
       }),
       this.store.onWrite(['transfer', 'spare', 'volume'], listener),
+      canaries.onChange(listener),
     ]
     return () => {
       for (const each of undo) each()

@@ -21,6 +21,15 @@ export interface CatalogService extends InNamespace {
   readonly ports: readonly ResolvedPort[]
   readonly routes?: readonly ResolvedRoute[]
   readonly drainMs?: number
+  /** Set while a canary holds the service's rollout back. */
+  readonly canary?: {
+    /** Absent if canaries are chosen like any other task. */
+    readonly percent?: number
+    /** Proxies count the requests of each period apart. */
+    readonly period: string
+    /** The canaries have had their time to start, so a refused connection counts against them. */
+    readonly isWatched: boolean
+  }
   /** Each chain with its private key, and the hosts of `routes` that it serves. Nodes keep them in memory only. */
   readonly certificates?: readonly { readonly pem: string; readonly hosts: readonly string[] }[]
   /** The text of each secret that `basicAuth` names. Nodes keep it in memory only. */
@@ -39,10 +48,16 @@ export interface CatalogTask {
   readonly node: string
   /** The host:port of the node's peer; '' if the peer only dials out. */
   readonly address: string
-  /** Only a `ready` task gets new connections. */
+  /** Only a `ready` task gets new connections. A task that runs and must get none is `starting`, which all releases understand. */
   readonly state: 'starting' | 'ready' | 'draining'
   /** The task's last health probe failed, so it is used only while no task of its service is healthy. */
   readonly isFailing?: boolean
+  /** The task has been ready, and fails its ready check now. */
+  readonly isUnready?: boolean
+  /** `abandoned`: the canary of a version that has failed or was superseded. It also has `isFailing`. */
+  readonly canary?: 'current' | 'abandoned'
+  /** The task is a canary whose share is 0. */
+  readonly isWithheld?: boolean
   /** `Endpoint.ports`, once the leader has received them by gossip. Proxies do not need them. */
   readonly ports?: readonly number[]
 }

@@ -1,7 +1,9 @@
 /** Checks the policies of rollouts against the rest of a spec. */
 
+import { canaryCountOf } from './canary.js'
 import { hasRollouts } from './rollout-policy.js'
-import type { ServiceSpec } from './service.js'
+import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
+import { updateOrderOf } from './update-order.js'
 import { invalid } from './validate.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if a policy or the budget contradicts the rest of the spec */
@@ -19,4 +21,19 @@ export function refuseContradictoryRollout(spec: ServiceSpec): void {
   if (typeof mode !== 'object' || !('replicas' in mode) || mode.replicas === 0 || minRunning <= mode.replicas) return
   const words = `expected a whole number from 0 to ${mode.replicas} (mode.replicas), got ${minRunning}`
   throw invalid('availability.minRunning', words, minRunning)
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the service cannot give its canaries the share that they ask for */
+export function refuseImpossibleCanary(spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
+  const { canary } = spec.update ?? {}
+  if (canary?.percent === undefined) return
+  const at = 'update.canary.percent'
+  if (resolved.routes === undefined)
+    throw invalid(at, 'is a share of requests, and the service has no route; add a route, or leave percent out', canary.percent)
+  const slots = resolved.mode.isGlobal ? Number.POSITIVE_INFINITY : resolved.mode.replicas
+  if (canary.percent > 0 || slots === 0 || canaryCountOf(canary, slots) < slots) return
+  if (updateOrderOf(spec, resolved) === 'start-first') return
+  const words =
+    'is 0, so no task would serve: the update is stop-first, and every replica would be a canary; use fewer canaries, or update.order start-first'
+  throw invalid(at, words, 0)
 }

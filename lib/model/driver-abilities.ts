@@ -62,6 +62,7 @@ interface Needs {
   readonly mounts?: readonly unknown[] | undefined
   readonly networks?: readonly { readonly name: string }[] | undefined
   readonly health?: { readonly command?: unknown } | undefined
+  readonly ready?: { readonly command?: unknown } | undefined
 }
 
 export function driverOf(task: Pick<Needs, 'driver' | 'image'>): string {
@@ -85,6 +86,7 @@ export function unmetNeed(task: Needs, can: Abilities): string | undefined {
   // Drivers that declare nothing have only ever seen the mounts of containers.
   const mayMount = can.mounts && (isContainer(task) || !can.isAssumed)
   if ((task.mounts?.length ?? 0) > 0 && !mayMount) return lacks('mounts no volume or directory')
+  if (task.ready?.command !== undefined && !can.exec) return lacks('runs no ready command; use an http or tcp check')
   if (task.health?.command !== undefined && !can.exec) return lacks('runs no health command; use an http or tcp check')
   if (can.networks || !isContainer(task)) return undefined
   // A container joins the default network of its cluster or its stack without asking for it.

@@ -33,6 +33,19 @@ export interface HealthCheck {
   readonly startIntervalMs?: number
 }
 
+/** Exactly one of `command`, `http` and `tcp`. A task that fails this check gets no traffic, and keeps running. */
+export interface ReadyCheck extends Pick<HealthCheck, 'command' | 'http' | 'tcp'> {
+  /** Milliseconds between probes. After a failed probe the next follows within 1,000. Default 5,000. */
+  readonly intervalMs?: number
+  /** Milliseconds after which a probe has failed. Default 5,000. */
+  readonly timeoutMs?: number
+  /** Failed probes in a row after which the task gets no traffic. Default 2. */
+  readonly retries?: number
+}
+
+/** With one retry less, a single lost probe would turn away the clients of a lone replica. */
+export const readyDefaults = { intervalMs: 5_000, timeoutMs: 5_000, retries: 2 } as const
+
 export type HealthTimes = Required<Omit<HealthCheck, 'command' | 'http' | 'tcp' | 'disabled'>>
 
 export const defaultRetries = 3
@@ -91,17 +104,30 @@ export function reportedDeadlineMs({ message }: Pick<Reported, 'message'>): numb
 /** The prefix of the message of a running task whose last probe failed. */
 export const failingWords = 'fails its health check'
 
+/** The prefix of the message of a starting or running task that fails its ready check. */
+export const unreadyWords = 'not ready: '
+
 interface Reported {
   readonly state: string
   readonly message: string
 }
 
-/** A failing task gets new connections only while no task of its service is healthy. */
+/** True if the task fails either check. If it is still ready, it gets new connections while no task of its service is healthy. */
 export function isFailing({ message }: Pick<Reported, 'message'>): boolean {
-  return message.startsWith(failingWords)
+  return message.startsWith(failingWords) || isUnready({ message })
 }
 
-/** True if a running task has begun or ceased to fail its probes. Such a report counts although the state does not advance. */
+export function isUnready({ message }: Pick<Reported, 'message'>): boolean {
+  return message.startsWith(unreadyWords)
+}
+
+/**
+ * True if a running task has begun or ceased to fail its probes, or if a task is not ready for a new reason. Such a report counts
+ * although the state does not advance.
+ */
 export function changesHealth(was: Reported, next: Reported): boolean {
-  return was.state === 'running' && next.state === 'running' && isFailing(was) !== isFailing(next)
+  if (was.state !== next.state) return false
+  if (was.state === 'starting') return isUnready(next) && was.message !== next.message
+  if (was.state !== 'running') return false
+  return isUnready(was) || isUnready(next) ? was.message !== next.message : isFailing(was) !== isFailing(next)
 }

@@ -25,7 +25,13 @@ export function oneOffSpec(
 ): ServiceSpec {
   // Templates refer to the service and not to the job. A volume named after the service would otherwise be a new, empty one.
   const fill = (text: string): string => fillTemplates(fillLabels(text, labels), { 'Service.ID': id, 'Service.Name': name })
-  const { health: _health, resources, container, ...kept } = fillTask({ ...task, env: { ...task.env, ...env } }, fill)
+  const {
+    health: _health,
+    ready: _ready,
+    resources,
+    container,
+    ...kept
+  } = fillTask({ ...task, env: { ...task.env, ...env } }, fill)
   const { aliases: _aliases, hostname: _hostname, ...settings } = container ?? {}
   return {
     name,

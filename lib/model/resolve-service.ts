@@ -6,7 +6,7 @@ import { checkFiles } from './check-files.js'
 import { checkHealth } from './check-health.js'
 import { checkMounts, checkScopedMounts } from './check-mounts.js'
 import { checkOrder } from './check-order.js'
-import { refuseContradictoryRollout } from './check-rollout.js'
+import { refuseContradictoryRollout, refuseImpossibleCanary } from './check-rollout.js'
 import { parseConstraints, parseSpread } from './constraints.js'
 import { abilitiesOf, driverOf, isContainer } from './driver-abilities.js'
 import { secretsOfRoutes } from './http-route.js'
@@ -66,6 +66,7 @@ export function resolveServiceSpec(
   parseConstraints(resolved.placement.constraints)
   parseSpread(resolved.placement.spread)
   refuseContradictoryRollout(spec)
+  refuseImpossibleCanary(spec, resolved)
   return { spec, resolved }
 }
 

@@ -1,4 +1,5 @@
 /** How a service changes from one version to the next, and how many of its tasks must keep running meanwhile. */
+import type { CanaryPolicy } from './canary.js'
 import type { ServiceMode } from './mode.js'
 
 export type UpdateOrder = 'stop-first' | 'start-first'
@@ -27,10 +28,12 @@ export interface UpdatePolicy {
    * follows the restored version's `update`.
    */
   readonly progressDeadlineMs?: number
+  /** Tries each new version on a few tasks and a share of the requests, before it replaces the others. */
+  readonly canary?: CanaryPolicy
 }
 
 /** `order`, `monitorMs` and `progressDeadlineMs` default to the update policy of the version that is restored. */
-export interface RollbackPolicy extends Omit<UpdatePolicy, 'onFailure'> {
+export interface RollbackPolicy extends Omit<UpdatePolicy, 'onFailure' | 'canary'> {
   /** What follows a failure. A rollback never rolls back. Default 'pause'. */
   readonly onFailure?: 'pause' | 'continue'
 }

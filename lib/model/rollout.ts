@@ -1,4 +1,5 @@
 /** The replicated records of a rollout, of earlier versions and of a drain. They need level 3 and hold no `undefined`. */
+import type { CanaryRecord } from './canary.js'
 import type { RollbackPolicy } from './rollout-policy.js'
 
 export const rolloutPhases = ['updating', 'rolling-back', 'paused', 'completed', 'rolled-back'] as const
@@ -31,6 +32,8 @@ export interface Rollout {
   /** The id of the task that paused the rollout or caused its rollback. */
   readonly failedTask?: string
   readonly rollback?: Rollback
+  /** Needs level 5. */
+  readonly canary?: CanaryRecord
   readonly isPausedByRequest?: boolean
   /** The service was deployed or scaled after its rollback, so `converge` no longer reports the rollback. */
   readonly isDismissed?: boolean

@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ContainerSettings } from './container.js'
-import type { HealthCheck } from './health.js'
+import type { HealthCheck, ReadyCheck } from './health.js'
 import type { ResolvedRoute, Route } from './http-route.js'
 import type { LocalImage } from './image.js'
 import type { RunRecord, SkippedTimes } from './job-run.js'
@@ -31,6 +31,8 @@ export interface TaskTemplate {
   readonly mounts?: readonly Mount[]
   /** How the node finds out whether the task works. Default: the image's HEALTHCHECK, if it has one. */
   readonly health?: HealthCheck
+  /** How the node finds out whether the task can take traffic now. A failure never stops the task. Default: no check. */
+  readonly ready?: ReadyCheck
   /** What to run; for `process` the file and its arguments, for `inline` the function's name and its arguments. */
   readonly command?: readonly string[]
   /** Environment variables. Values may hold templates such as `{{.Task.Slot}}`. */

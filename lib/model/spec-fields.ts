@@ -6,10 +6,11 @@
  */
 
 import { blobDigestForm, blobDigestWords } from './blob.js'
+import { type CanaryPolicy, canaryDefaults } from './canary.js'
 import type { ContainerSettings } from './container.js'
 import { defaultTimezone } from './cron.js'
 import { copyForm } from './files.js'
-import { defaultRetries, type HealthCheck } from './health.js'
+import { defaultRetries, type HealthCheck, type ReadyCheck, readyDefaults } from './health.js'
 import { hostForm, pathForm, type Route } from './http-route.js'
 import { replicasMax } from './mode.js'
 import { type BindMount, type FilesMount, type Mount, type TmpfsMount, type VolumeMount, volumeWords } from './mount.js'
@@ -219,6 +220,15 @@ const health = {
   startIntervalMs: { level: 3, change: 'replace', tenant: true, schema: someMilliseconds },
 } as const satisfies Table<HealthCheck>
 
+const ready = {
+  command: health.command,
+  http: health.http,
+  tcp: health.tcp,
+  intervalMs: { ...health.intervalMs, default: readyDefaults.intervalMs },
+  timeoutMs: { ...health.timeoutMs, default: readyDefaults.timeoutMs },
+  retries: { ...health.retries, default: readyDefaults.retries },
+} as const satisfies Table<ReadyCheck>
+
 export const fileAccessFields = {
   uid: { level: 3, change: 'replace', tenant: true, schema: wholeNumber(0, 2 ** 32 - 2, 'user id') },
   gid: { level: 3, change: 'replace', tenant: true, schema: wholeNumber(0, 2 ** 32 - 2, 'group id') },
@@ -262,6 +272,7 @@ const task = {
   command: { level: 1, change: 'replace', tenant: true, schema: commandWords, default: [] },
   env: { level: 1, change: 'replace', tenant: true, schema: variables, default: {} },
   health: { level: 3, change: 'replace', tenant: true, fields: health },
+  ready: { level: 5, change: 'replace', tenant: true, fields: ready },
   payload: {
     level: 3,
     change: 'replace',
@@ -443,7 +454,32 @@ const backup = {
   timeoutMs: { level: 5, change: 'keep', tenant: true, schema: someMilliseconds, default: backupDefaults.timeoutMs },
 } as const satisfies Table<VolumeBackup>
 
-const update = {
+const canary = {
+  replicas: {
+    level: 5,
+    change: 'keep',
+    tenant: true,
+    schema: textOr(text(/^all$/, '"all" or a number of tasks'), wholeNumber(1, replicasMax, 'tasks of the new version')),
+    default: canaryDefaults.replicas,
+  },
+  percent: { level: 5, change: 'keep', tenant: true, schema: number(0, 100, 'percent of the requests') },
+  promote: {
+    level: 5,
+    change: 'keep',
+    tenant: true,
+    schema: textOr(text(/^manual$/, '"manual" or milliseconds'), milliseconds),
+    default: canaryDefaults.promote,
+  },
+  maxErrorRate: {
+    level: 5,
+    change: 'keep',
+    tenant: true,
+    schema: number(0, 1, 'the part of the requests that may fail'),
+    default: canaryDefaults.maxErrorRate,
+  },
+} as const satisfies Table<CanaryPolicy>
+
+const pace = {
   parallelism: { level: 3, change: 'keep', tenant: true, schema: wholeNumber(0, replicasMax, 'slots at a time, 0 for all') },
   delayMs: { level: 3, change: 'keep', tenant: true, schema: milliseconds, default: 0 },
   order: { level: 3, change: 'keep', tenant: true, schema: oneOf(['stop-first', 'start-first']) },
@@ -457,10 +493,15 @@ const update = {
     default: 0,
   },
   progressDeadlineMs: { level: 3, change: 'keep', tenant: true, schema: someMilliseconds },
+} as const
+
+const update = {
+  ...pace,
+  canary: { level: 5, change: 'keep', tenant: true, fields: canary },
 } as const satisfies Table<UpdatePolicy>
 
 const rollback = {
-  ...update,
+  ...pace,
   onFailure: { level: 3, change: 'keep', tenant: true, schema: oneOf(['pause', 'continue']), default: 'pause' },
   monitorMs: { level: 3, change: 'keep', tenant: true, schema: milliseconds },
 } as const satisfies Table<RollbackPolicy>

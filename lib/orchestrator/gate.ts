@@ -3,7 +3,8 @@
  * Once the version has a task, the gate stays open: restarts and scaling never wait for another service. Pure.
  */
 
-import { isFailing, reportedDeadlineMs } from '../model/health.js'
+import { openCanaryOf } from '../model/canary.js'
+import { isFailing, isUnready, reportedDeadlineMs } from '../model/health.js'
 import { type Dependency, resolveDependency } from '../model/order.js'
 import { isUnderWay } from '../model/rollout.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
@@ -15,6 +16,7 @@ import { desiredOf, isIdle } from './global.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
 import { outcomeOf, type Run, runOf } from './jobs/run.js'
 import { isSameProgram } from './program.js'
+import { unreadyTasksOf } from './task-facts.js'
 
 /** The gates of the services that were already looked at, by id. */
 type Seen = Map<string, Gate>
@@ -66,12 +68,27 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
   const reason = `waits for ${name} to ${goals[condition]}`
   const held = waitingForData(view, other)
   if (held !== undefined) return { state: 'wait', reason: `${reason}, and ${name} ${held.message}`, isStuck: true }
+  const canaryOf = canaryAhead(view, run, seen)
+  if (canaryOf !== undefined) return { state: 'wait', reason: `waits for the promotion of ${canaryOf}`, canaryOf }
   // The dependency's new version may still be rolled back. Its own deadline ends this wait.
   if (isUnderWay(other.rollout) && !isIdle(view, other.id, run.spec)) return { state: 'wait', reason }
   if (meets(run, condition)) return open
   const ahead = gateAhead(view, run, seen)
   if (ahead.state === 'failed') return { ...ahead, reason: `its dependency ${name} cannot start: ${ahead.reason}` }
+  // No node ends a task that is not ready, so only the waiting service's deadline ends this wait.
+  const [unready] = unreadyTasksOf(view, other.id)
+  if (unready !== undefined)
+    return { state: 'wait', reason: `${reason}, and ${name}.${unready.slot} is ${unready.message}`, isStuck: true }
   return { state: 'wait', reason, isStuck: isHopeless(ahead) || isTroubled(view, run) }
+}
+
+/** The service whose manual canary holds this dependency back: the dependency itself, or one that it waits for. */
+function canaryAhead(view: View, run: Run, seen: Seen): string | undefined {
+  const { service } = run
+  const canary = openCanaryOf(service)
+  if (canary?.stage === 'watching' && canary.promote === 'manual' && isUnderWay(service.rollout)) return service.spec.name
+  const ahead = gateAhead(view, run, seen)
+  return ahead.state === 'wait' ? ahead.canaryOf : undefined
 }
 
 /** A condition must hold for every slot of the dependency's current version, as in Compose. */
@@ -79,8 +96,8 @@ function meets(run: Run, condition: Required<Dependency>['condition']): boolean 
   if (condition === 'service_completed_successfully') return outcomeOf(run).state === 'succeeded'
   const isUp = (task: Task): boolean => {
     if (condition === 'service_healthy') return task.observed === 'running' && !isFailing(task)
-    // A task with a health check stays `starting` until it is healthy.
-    return task.observed === 'running' || (task.observed === 'starting' && reportedDeadlineMs(task) > 0)
+    // A task with a health check stays `starting` until it is healthy, and with a ready check until it is ready.
+    return task.observed === 'running' || (task.observed === 'starting' && (reportedDeadlineMs(task) > 0 || isUnready(task)))
   }
   return run.waiting.length === 0 && run.active.every(({ occupancy }) => occupancy.state === 'filled' && isUp(occupancy.task))
 }

@@ -22,7 +22,7 @@ export interface Layout {
 /** Reads only the slots in which something happens, unless the number of slots has to change. */
 export function* layoutOf(course: Course): Generator<PlanStep, Layout> {
   const { view, service, spec } = course
-  if (spec.mode.isGlobal) return yield* wholeLayoutOf(course)
+  if (spec.mode.isGlobal || course.canary !== undefined) return yield* wholeLayoutOf(course)
   const { resting, restless } = surveyOf(course)
   // Updates below level 3 derive their progress from all slots.
   if (levelOf(view.cluster) < 3 && restless.length + resting.outdatedCount > 0) return yield* wholeLayoutOf(course)

@@ -19,6 +19,7 @@ import { deathsText } from './node-death.js'
 import { earlier, type PlanStep } from './plan.js'
 import { planReaping } from './reaper.js'
 import { planServices } from './replicated.js'
+import type { TrafficOf } from './rollout/canary-verdict.js'
 import { planCopies } from './volumes/plan-copies.js'
 import { planTransfers } from './volumes/plan-transfers.js'
 import { waitsFor } from './waiting.js'
@@ -35,6 +36,8 @@ export interface ReconcilerDeps {
   readonly time: { now(): number }
   /** How long each node has been out of contact. Default: `noSilence`. */
   readonly silence?: Silence
+  /** The requests of canaries. `onChange` must also report a change of these counts. */
+  readonly traffic?: TrafficOf
   /**
    * Resolves when the tables include everything that this or an earlier leader decided before the call. Planning waits for that.
    * Called again after it rejects, and after a command with an unknown outcome.
@@ -175,7 +178,7 @@ export class Reconciler {
       () => planJobRuns(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }),
       () => planCopies(view(), { nowMs: time.now(), wallMs: this.#deps.clock.wallMs() }),
       () => planTransfers(view(), time.now()),
-      () => planServices(view(), time.now(), silence),
+      () => planServices(view(), time.now(), silence, this.#deps.traffic),
       () => (waitMs > 0 ? [] : reporting(placementSteps(view(), time.now()), reports)),
       () => planReaping(view(), time.now(), silence),
     ]

@@ -3,9 +3,11 @@
  * they all act on the same slots.
  * Source: SwarmKit's replicated orchestrator.
  */
+import { openCanaryOf } from '../model/canary.js'
 import { levelOf } from '../model/level.js'
 import { isUnderWay } from '../model/rollout.js'
 import type { Service } from '../model/service.js'
+import type { Task } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { noSilence, type Silence } from './fencing.js'
 import { SlotFiller } from './fill.js'
@@ -13,6 +15,8 @@ import { gateOf } from './gate.js'
 import { planJob } from './jobs/plan-job.js'
 import { type Layout, layoutOf } from './layout.js'
 import { earlier, inSteps, leftoversOf, type PlanStep } from './plan.js'
+import { canariesOf } from './rollout/canary-tasks.js'
+import { canaryVerdict, type Traffic, type TrafficOf } from './rollout/canary-verdict.js'
 import type { Course } from './rollout/course.js'
 import { planDrains, strandedOps } from './rollout/drain.js'
 import { type Moves, nextMoves, noMoves } from './rollout/exchange.js'
@@ -23,11 +27,16 @@ import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
 import { Freshness, nextReplacements } from './update.js'
 
 /** Plans each service in turn, then ends overdue drains and removes the tasks of services that are gone. */
-export function* planServices(view: View, nowMs: number, silence: Silence = noSilence): Generator<PlanStep, void> {
+export function* planServices(
+  view: View,
+  nowMs: number,
+  silence: Silence = noSilence,
+  traffic?: TrafficOf,
+): Generator<PlanStep, void> {
   // Copy the ids first. The view may change between steps, and no service may be planned twice.
   for (const id of Array.from(view.services(), (service) => service.id)) {
     const service = view.service(id)
-    if (service !== undefined) yield* planService(view, service, nowMs, silence)
+    if (service !== undefined) yield* planService(view, service, nowMs, silence, layoutOf, traffic?.(id))
   }
   yield* planDrains(view, nowMs)
   for (const some of leftoversOf(view)) {
@@ -46,6 +55,7 @@ export function* planService(
   nowMs: number,
   silence: Silence,
   readLayout = layoutOf,
+  traffic?: Traffic,
 ): Generator<PlanStep, void> {
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return
@@ -57,14 +67,18 @@ export function* planService(
     spec,
     nowMs,
     gate,
+    canary: openCanaryOf(service),
     policy: policyOf(service, spec),
     freshness: new Freshness(view, service, spec),
   }
   const layout = yield* readLayout(course)
-  const { moves, verdict } =
-    levelOf(view.cluster) < 3 ? steerWithoutRecord(course, layout) : yield* steer(course, layout, silence)
+  const {
+    moves,
+    verdict,
+    surplus = [],
+  } = levelOf(view.cluster) < 3 ? steerWithoutRecord(course, layout) : yield* steer(course, layout, silence, traffic)
   const filler = new SlotFiller(course, silence, moves)
-  for (const task of layout.surplus) filler.changes.remove(task)
+  for (const task of [...layout.surplus, ...surplus]) filler.changes.remove(task)
   yield* inSteps(layout.places, (place) => filler.fill(place))
   // Discard the plan if the service was changed or removed meanwhile. That change triggers another pass.
   if (view.service(service.id) !== service) return
@@ -84,17 +98,34 @@ export function* planService(
 interface Steering {
   readonly moves: Moves
   readonly verdict: RolloutVerdict
+  readonly surplus?: readonly Task[] | undefined
 }
 
-function* steer(course: Course, { places, resting, undecidedUntilMs }: Layout, silence: Silence): Generator<PlanStep, Steering> {
+function* steer(
+  course: Course,
+  { places, resting, undecidedUntilMs }: Layout,
+  silence: Silence,
+  traffic: Traffic | undefined,
+): Generator<PlanStep, Steering> {
   const tally = new Tally(course, resting)
   yield* inSteps(places, (place) => tally.add(place))
+  const { canary } = course
+  const canaries = canary && (yield* canariesOf(course, canary, places, tally))
   // Replace nothing while a scale-down is undecided, because the slot might be removed.
-  const moves = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(course, tally, resting)
+  const usual = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(course, tally, resting)
+  const moves = canaries
+    ? { ...usual, begun: [...usual.begun, ...canaries.begun], stopped: [...usual.stopped, ...canaries.stopped] }
+    : usual
   const verdict = isUnderWay(course.service.rollout)
-    ? verdictOn(course, tally, moves, silence)
+    ? verdictOn(
+        course,
+        tally,
+        moves,
+        silence,
+        canaries && canaryVerdict(course, canary, { ...canaries, begun: moves.begun }, tally, traffic),
+      )
     : { ...planProof(course, tally, silence), isHalted: false }
-  return { moves, verdict: { ...verdict, wakeAtMs: earlier(verdict.wakeAtMs, tally.wakeAtMs) } }
+  return { moves, surplus: canaries?.surplus, verdict: { ...verdict, wakeAtMs: earlier(verdict.wakeAtMs, tally.wakeAtMs) } }
 }
 
 /** Below level 3 an older manager may lead next, so an update must proceed as that release would do it. */

@@ -1,4 +1,5 @@
 /** Predicates on tasks and their nodes that several planners share. */
+import { isUnready } from '../model/health.js'
 import type { Node } from '../model/node.js'
 import { isTerminal, rank, type Task, wasDisplaced } from '../model/task.js'
 import { maySuit } from '../scheduler/index.js'
@@ -80,4 +81,10 @@ export function movesWithinBudget(view: View, task: Placed): boolean {
 function isReplica(view: View, { service, specVersion }: Placed): boolean {
   const mode = view.spec(service, specVersion)?.mode
   return mode !== undefined && !mode.isGlobal && mode.job === undefined
+}
+
+/** The tasks of a service that should run, and whose nodes report that they fail their ready check. */
+export function unreadyTasksOf(view: View, service: string): readonly Task[] {
+  const tasks = [...view.census(service).unsteady].flatMap((slot) => [...view.tasksOfSlot(service, slot)])
+  return tasks.filter((task) => isUnready(task) && isMeantToRun(task) && !isOver(task) && !nodeIsGone(view, task))
 }

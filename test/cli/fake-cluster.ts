@@ -239,6 +239,8 @@ function plainCalls(state: FakeState): PlainCalls {
       sendFiles: async (spec) => spec,
       rollback: needsPeers,
       pauseRollout: needsPeers,
+      promoteRollout: needsPeers,
+      abortRollout: needsPeers,
       hold: needsPeers,
       release: needsPeers,
       resumeRollout: needsPeers,

@@ -83,6 +83,7 @@ const beforeLeases: readonly Op[] = [
   { op: 'tasks.desire', tasks: [2, 3], desired: 'shutdown' },
   { op: 'service.update', id: web, spec: { ...spec, task: { ...spec.task, image: 'nginx:2' } } },
   { op: 'rollout.step', id: web, step },
+  { op: 'rollout.canary', id: web, specVersion: 2, stage: 'watching', sinceMs: 1, reason: 'ready' },
   { op: 'rollout.steer', id: web, action: 'pause' },
   { op: 'service.restart', id: web, tasks: 'all' },
   { op: 'service.preDeployed', id: web, specVersion: 3 },

@@ -3,6 +3,7 @@ import type { Status } from '../../contract/status.js'
 import type { NodeRole } from '../../model/node.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { notesOn } from '../service-notes.js'
 import type { Session } from '../session.js'
 
 export function addClusterCommands(program: Command, act: Act): void {
@@ -16,8 +17,19 @@ export function addClusterCommands(program: Command, act: Act): void {
 async function status(session: Session): Promise<ExitCode> {
   const answer = await (await session.cluster()).clusterStatus(session.call)
   if (answer.stale) session.output.sayStale()
-  session.output.value(answer, statusText(answer), answer.cluster)
+  const isForPeople = session.output.options.format === 'table' && !session.output.options.quiet
+  const services = isForPeople && !answer.stale && (answer.level ?? 1) >= 5 ? await serviceLines(session) : []
+  session.output.value(answer, [...statusText(answer), ...services], answer.cluster)
   return exitCodes.done
+}
+
+/** The status is asked for when things go wrong, so a slow or refused list must not cost its answer. */
+const servicesWithinMs = 1_000
+
+async function serviceLines(session: Session): Promise<readonly string[]> {
+  const { services } = await session.cluster()
+  const list = await services.list({}, { signal: session.signal, deadlineMs: servicesWithinMs }).catch(() => undefined)
+  return (list?.items ?? []).flatMap((service) => notesOn(service).map((note) => `service  ○ ${service.name}: ${note}`))
 }
 
 function statusText(status: Status): readonly string[] {

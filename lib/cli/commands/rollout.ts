@@ -1,7 +1,8 @@
 /** `skein rollout …` and `skein service rollback`. */
 import type { Command } from 'commander'
 import type { ServiceVersion } from '../../contract/rollouts.js'
-import type { Service } from '../../contract/service-state.js'
+import type { Canary, Service } from '../../contract/service-state.js'
+import { canaryDefaults } from '../../model/canary.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, commandText, printable } from '../print.js'
@@ -17,6 +18,12 @@ export function addRolloutCommands(program: Command, act: Act): void {
   add('history <service>', 'list the versions that a rollback can restore').action(act(history))
   add('pause <service>', 'replace no further slot').action(act(pause))
   add('resume <service>', 'continue a paused rollout, and wait').option('-d, --detach', 'do not wait').action(act(resume))
+  add('promote <service>', "let a canary's version replace the other tasks, and wait")
+    .option('-d, --detach', 'do not wait')
+    .action(act(promote))
+  add('abort <service>', 'end an update or its canary, return to the last good version, and wait')
+    .option('-d, --detach', 'do not wait')
+    .action(act(abort))
 }
 
 export async function rollBack(
@@ -45,20 +52,55 @@ async function resume(session: Session, ref: string, options: WaitOptions): Prom
   return waitFor(session, [await (await session.cluster()).services.resumeRollout(ref, session.call)], options)
 }
 
+async function promote(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
+  return waitFor(session, [await (await session.cluster()).services.promoteRollout(ref, session.call)], options)
+}
+
+async function abort(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
+  const service = await (await session.cluster()).services.abortRollout(ref, session.call)
+  if (!session.output.options.quiet) session.output.say(`${service.name} returns to version ${service.rollout?.rollback?.to}`)
+  return waitFor(session, [service], options)
+}
+
 function printStatus({ output, world }: Session, service: Service): ExitCode {
-  const { id, name, specVersion, running, desired, rollout, stale } = service
-  const value = { service: id, name, specVersion, running, desired, phase: 'none', ...rollout, ...(stale && { stale }) }
+  const { id, name, specVersion, running, ready, desired, rollout, stale } = service
+  const value = {
+    service: id,
+    name,
+    specVersion,
+    running,
+    ...(ready !== undefined && { ready }),
+    desired,
+    phase: 'none',
+    ...rollout,
+    ...(stale && { stale }),
+  }
   output.value(value, statusLines(service, world.clock.wallMs()).map(printable), value.phase)
   return exitCodes.done
 }
 
-function statusLines({ name, specVersion, running, desired, rollout }: Service, nowMs: number): readonly string[] {
+function statusLines(service: Service, nowMs: number): readonly string[] {
+  const { running, ready = running, why } = service
+  return [...rolloutLines(service, nowMs), ...(ready < running ? [`ready     ${ready}/${running}; ${why}`] : [])]
+}
+
+function canaryText({ spec }: Service, { state, promoteAt }: Canary, nowMs: number): string {
+  if (state === 'promoted') return state
+  const { replicas, percent } = { ...canaryDefaults, ...spec.update?.canary }
+  const share = percent === undefined ? '' : `, ${percent}% of the requests`
+  const end = promoteAt === undefined ? '' : `, promoted in ${age(new Date(nowMs), promoteAt.getTime())}`
+  return `${state}: ${replicas} ${replicas === 1 ? 'replica' : 'replicas'}${share}${end}`
+}
+
+function rolloutLines(service: Service, nowMs: number): readonly string[] {
+  const { name, specVersion, running, desired, rollout } = service
   if (rollout === undefined) return [`${name}: no rollout so far; version ${specVersion}, ${running}/${desired} running`]
-  const { phase, done, failed, total, startedAt, deadline, reason, failedTask, rollback } = rollout
+  const { phase, done, failed, total, startedAt, deadline, reason, failedTask, rollback, canary } = rollout
   return [
     `${name}: ${phase.replace('-', ' ')}`,
     `version   ${specVersion}${rollback ? `, which restores ${rollback.to} in place of ${rollback.from}` : ''}`,
     `slots     ${done}/${total} done, ${failed} failed`,
+    ...(canary ? [`canary    ${canaryText(service, canary, nowMs)}`] : []),
     `started   ${age(startedAt, nowMs)} ago`,
     ...(deadline ? [`deadline  in ${age(new Date(nowMs), deadline.getTime())}`] : []),
     ...(reason ? [`reason    ${reason}`] : []),

@@ -15,6 +15,7 @@ import { count, planVersion } from '../flags.js'
 import { exitCodeWords } from '../plan-text.js'
 import type { Column } from '../print.js'
 import { shownCall } from '../progress.js'
+import { notesOn } from '../service-notes.js'
 import { addChangeOptions, addSpecOptions } from '../service-spec/options.js'
 import type { FlagWorld } from '../service-spec/setting.js'
 import type { Session } from '../session.js'
@@ -88,7 +89,7 @@ export const serviceColumns: readonly Column<Service>[] = [
   { head: 'NAME', text: ({ name }) => name },
   {
     head: 'REPLICAS',
-    text: (service) => `${marks[toneOf(service)]} ${countText(service)}`,
+    text: (service) => `${marks[toneOf(service)]} ${[countText(service), ...notesOn(service)].join(', ')}`,
     tone: toneOf,
   },
   { head: 'DRIVER', text: ({ spec }) => driverOf(spec.task) },
@@ -97,9 +98,9 @@ export const serviceColumns: readonly Column<Service>[] = [
 
 const marks = { good: '✔', waiting: '○', bad: '✖' } as const
 
-function toneOf({ running, desired, job }: Service): keyof typeof marks {
+function toneOf({ running, ready = running, desired, job }: Service): keyof typeof marks {
   if (job?.state === 'failed') return 'bad'
-  return (job === undefined ? running === desired : job.state !== 'running') ? 'good' : 'waiting'
+  return (job === undefined ? running === desired && ready === running : job.state !== 'running') ? 'good' : 'waiting'
 }
 
 function countText({ running, desired, job, spec: { mode } }: Service): string {

@@ -45,9 +45,9 @@ export function taskColumns(nowMs: number, tasks: readonly Task[]): readonly Col
   ]
 }
 
-function whyOf({ why: reason, observed, away }: Task): string {
+function whyOf({ why: reason, observed, away, ready }: Task): string {
   if (away) return 'its node is down'
-  return observed === 'running' ? '' : reason
+  return observed === 'running' && ready !== false ? '' : reason
 }
 
 /** By service, then slot, the newest attempt first. */
@@ -67,7 +67,8 @@ function signOf(task: Task): string {
 }
 
 /** When a task's node is down, the observed state is only the last one reported. */
-function toneOf({ observed, away }: Task): keyof typeof signs {
+function toneOf({ observed, away, ready }: Task): keyof typeof signs {
+  if (ready === false && !away) return 'waiting'
   if (failed.has(observed)) return 'bad'
   return observed === 'complete' || (observed === 'running' && !away) ? 'good' : 'waiting'
 }

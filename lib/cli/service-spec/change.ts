@@ -60,6 +60,7 @@ function applyChange(spec: ServiceSpec, change: Change): ServiceSpec {
 function withSetting(spec: ServiceSpec, setting: ValueSetting, value: unknown): ServiceSpec {
   const { path, clears = [] } = setting
   if (path[0] === 'mode') return withValueAt(spec, pathInMode(spec, setting), value)
+  if (value === undefined && setting.removes !== undefined) return withValueAt(spec, setting.removes.split('.'), undefined)
   const cleared = value === undefined ? [] : clears
   return withValueAt(
     cleared.reduce((rest, other) => withValueAt(rest, other.split('.'), undefined), spec),

@@ -1,34 +1,15 @@
 /** The flags for health checks, rollouts, jobs and the order between services. */
 import type { HealthCheck } from '../../model/health.js'
 import { type Dependency, resolveDependency } from '../../model/order.js'
-import { ratio } from '../flags.js'
+import { percent, ratio } from '../flags.js'
 import { asCommand, asCount, asDuration, asOptionalText, asText, list, type Setting, toggle, value } from './setting.js'
 
 const at = 'task.health'
-/** A check is of one kind, so choosing a kind removes the others. */
-const clears = ['command', 'http', 'tcp', 'disabled'].map((kind) => `${at}.${kind}`)
 const portIn = (text: string) => (text === '' ? {} : { port: /^\d+$/.test(text) ? Number(text) : text })
 const dependency = (item: unknown) => resolveDependency(item as Dependency)
 
 export const healthSettings: readonly Setting[] = [
-  value('health-cmd <command>', `${at}.command`, 'a shell command that succeeds while the task is healthy', {
-    ...asCommand,
-    parse: (text) => ['/bin/sh', '-c', text],
-    none: [''],
-    clears,
-  }),
-  value('health-http <path>', `${at}.http`, 'as /health on the first port, or 8080/health', {
-    parse: (text) => ({ path: text.replace(/^[^/]*/, '') || '/', ...portIn(text.replace(/\/.*/, '')) }),
-    show: probeText,
-    clears,
-  }),
-  value('health-tcp <port>', `${at}.tcp`, 'a port, by number or name, that must accept connections', {
-    parse: portIn,
-    show: probeText,
-    clears,
-  }),
-  value('health-interval <duration>', `${at}.intervalMs`, 'between probes', asDuration),
-  value('health-timeout <duration>', `${at}.timeoutMs`, 'for one probe', asDuration),
+  ...checkSettings('health'),
   value('health-retries <n>', `${at}.retries`, 'failed probes in a row that replace a task', asCount),
   value(
     'health-start-period <duration>',
@@ -38,10 +19,33 @@ export const healthSettings: readonly Setting[] = [
   ),
   value('health-start-interval <duration>', `${at}.startIntervalMs`, 'between probes until the first success', asDuration),
   { ...toggle('no-healthcheck', `${at}.disabled`, "run no check, not even the image's"), clears: [at] },
+  ...checkSettings('ready'),
+  value('ready-retries <n>', 'task.ready.retries', 'failed probes in a row that take a task out of the traffic', asCount),
 ]
 
 export const rolloutSettings: readonly Setting[] = [
   ...policySettings('update', ['rollback', 'pause', 'continue']),
+  value('canary-replicas <n>', 'update.canary.replicas', 'tasks that try a new version first, or all', {
+    parse: (text) => (text === 'all' ? text : asCount.parse(text)),
+    show: String,
+    none: ['', '0'],
+    removes: 'update.canary',
+  }),
+  value('canary-percent <n>', 'update.canary.percent', 'their share of the requests; 0 for blue/green', {
+    parse: percent,
+    show: String,
+    none: [''],
+  }),
+  value('canary-promote <when>', 'update.canary.promote', 'manual, or how long they serve before the update goes on', {
+    parse: (text) => (text === 'manual' ? text : asDuration.parse(text)),
+    show: (when) => (when === 'manual' ? when : asDuration.show(when)),
+    none: [''],
+  }),
+  value('canary-max-error-rate <ratio>', 'update.canary.maxErrorRate', 'share of their requests that may get a 5xx answer', {
+    parse: ratio,
+    show: String,
+    none: [''],
+  }),
   ...policySettings('rollback', ['pause', 'continue']),
   value('min-running <n>', 'availability.minRunning', 'tasks that keep running during updates and drains', {
     ...asCount,
@@ -91,6 +95,38 @@ export const jobSettings: readonly Setting[] = [
     none: ['0', '0s'],
   }),
 ]
+
+function checkSettings(check: 'health' | 'ready'): readonly Setting[] {
+  const path = `task.${check}`
+  // A check is of one kind, so choosing a kind removes the others.
+  const clears = ['command', 'http', 'tcp', 'disabled'].map((kind) => `${path}.${kind}`)
+  const kind = { clears, ...(check === 'ready' && { none: [''], removes: path }) }
+  return [
+    value(
+      `${check}-cmd <command>`,
+      `${path}.command`,
+      `a shell command that succeeds while the task is ${check === 'ready' ? check : 'healthy'}`,
+      {
+        ...asCommand,
+        parse: (text) => ['/bin/sh', '-c', text],
+        none: [''],
+        ...kind,
+      },
+    ),
+    value(`${check}-http <path>`, `${path}.http`, `as /${check} on the first port, or 8080/${check}`, {
+      parse: (text) => ({ path: text.replace(/^[^/]*/, '') || '/', ...portIn(text.replace(/\/.*/, '')) }),
+      show: probeText,
+      ...kind,
+    }),
+    value(`${check}-tcp <port>`, `${path}.tcp`, 'a port, by number or name, that must accept connections', {
+      parse: portIn,
+      show: probeText,
+      ...kind,
+    }),
+    value(`${check}-interval <duration>`, `${path}.intervalMs`, 'between probes', asDuration),
+    value(`${check}-timeout <duration>`, `${path}.timeoutMs`, 'for one probe', asDuration),
+  ]
+}
 
 function policySettings(kind: 'update' | 'rollback', actions: readonly string[]): readonly Setting[] {
   return [

@@ -35,6 +35,8 @@ export interface ValueSetting extends Common {
   readonly choices?: readonly string[]
   /** Values that clear the setting in an update. Without them a limit could never be removed. */
   readonly none?: readonly string[]
+  /** The path that such a value clears, if the settings beside this one mean nothing without it. */
+  readonly removes?: string
   /** The flag does not exist for `create` and `update --name`, which take the setting in another way. */
   readonly isUpdateOnly?: boolean
 }

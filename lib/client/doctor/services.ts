@@ -26,7 +26,11 @@ export async function findServices(cluster: Pick<PlainCalls, 'services' | 'tasks
   const others = short.slice(explainedMax).map((service) => qualifiedName(service, service.name))
   const list = short.some(({ namespace }) => namespace !== undefined) ? 'skein service ls --all-namespaces' : 'skein service ls'
   const rest = others.length === 0 ? [] : [warning(`${listOf(others)} also lack tasks`, `see ${list}`)]
-  return [...(await Promise.all(explained)), ...rest]
+  const unready = services.filter(({ running, desired, ready = running }) => running >= desired && ready < running)
+  const notReady = unready.map((service) =>
+    warning(`${qualifiedName(service, service.name)} has ${service.ready} of ${service.running} tasks ready`, service.why ?? ''),
+  )
+  return [...(await Promise.all(explained)), ...rest, ...notReady]
 }
 
 async function explain({ tasks }: Pick<PlainCalls, 'tasks'>, { id }: Service, call: Call): Promise<string | undefined> {

@@ -15,6 +15,7 @@ import { allNamespaces, qualifiedName } from '../../model/namespace.js'
 import { isUnderWay } from '../../model/rollout.js'
 import { waitsForData } from '../../model/volume.js'
 import { readTasks, readTasksOfRemoved, type TaskReading } from '../read-tasks.js'
+import { awaitsPromotion } from './canary-wait.js'
 import { notConvergedText, type Outlook, outlookOfEnds, restsText, trialLeftMs, trialMs } from './outlook.js'
 import { isAtWork } from './outlook-modes.js'
 import { judgeService, type ServiceReading } from './service-reading.js'
@@ -244,8 +245,8 @@ class GoalTracker {
     const monitorMs = this.#endMs - this.#clock.now() < 1.5 * lookEveryMs ? ownMs : this.#monitorMs
     const reading = { goal, service, tasks: items, hasSeenRollout: this.#hasSeenRollout, monitorMs }
     const { outlook, failure } = await judgeService(this.#caller, reading)
-    // The leader ends every rollout, except one that waits for an operator to settle a task's data.
-    const isHeld = items.some(({ observed, why }) => observed === 'preparing' && waitsForData(why))
+    // The leader ends every rollout, except one that waits for an operator to promote its canary or settle a task's data.
+    const isHeld = awaitsPromotion(service) || items.some(({ observed, why }) => observed === 'preparing' && waitsForData(why))
     if (isUnderWay(service.rollout) && !isHeld && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     const { progress } = outlook

@@ -3,6 +3,7 @@
 import type { Service } from '../../contract/service-state.js'
 import type { Goal } from '../../contract/watch.js'
 import { isScaledOrRelabelled } from '../../model/service.js'
+import { isHeldBack } from './canary-wait.js'
 
 /** `scale` also stands for a change of labels. Neither concerns the rollout. */
 export type ChangeKind = 'deploy' | 'scale' | 'restart'
@@ -15,7 +16,7 @@ export function goalAfter(kind: ChangeKind, { id, specVersion, rollout, spec }: 
     type: 'converged',
     service: id,
     specVersion,
-    ...(kind === 'scale' && rollout?.phase === 'paused' && { acceptsPause: true }),
+    ...(kind === 'scale' && rollout !== undefined && isHeldBack({ rollout }) && { acceptsPause: true }),
     ...(kind === 'restart' && spec.mode?.schedule !== undefined && { awaitsRun: true }),
   }
 }

@@ -2,6 +2,7 @@
 
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
+import { isUnready } from '../../model/health.js'
 import type { Outlook } from './outlook.js'
 
 /** @param replicated The outlook of a replicated service, from which the other modes differ. */
@@ -28,7 +29,9 @@ export function outlookInMode(
 /** True while work is under way that may rightly take long: a job, a dependency, a pre-deploy task or a slow first start. */
 export function isAtWork({ job, gate, specVersion, spec }: Service, tasks: readonly Task[]): boolean {
   if (gate !== undefined) return gate.state === 'waiting'
-  const states = new Set(tasks.filter((task) => task.specVersion === specVersion && !task.away).map(({ observed }) => observed))
+  // No node ends a task that never gets ready.
+  const own = tasks.filter((task) => task.specVersion === specVersion && !task.away && !isUnready({ message: task.why }))
+  const states = new Set(own.map(({ observed }) => observed))
   if (job !== undefined) return states.has('running') || states.has('starting')
   // The task's node ends a start that never becomes healthy.
   return states.has('starting') && !states.has('failed') && (spec.task.health ?? spec.task.image) !== undefined

@@ -6,6 +6,7 @@ import type { ControlCaller } from '../../contract/control.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import { isUnderWay } from '../../model/rollout.js'
+import { isHeldBack, promotionError } from './canary-wait.js'
 import { exhaustedError, type Outlook } from './outlook.js'
 
 /** The number of log lines in an error. */
@@ -36,6 +37,8 @@ export async function failureOf(
   const setback = setbackOf(service, awaited)
   if (setback === 'superseded') return supersededError(service, awaited ?? 0)
   if (setback !== undefined) return await failedRolloutError(caller, service, tasks)
+  const unpromoted = promotionError(service)
+  if (unpromoted !== undefined) return unpromoted
   if (service.gate?.state === 'failed' && !isUnderWay(service.rollout) && !service.spec.mode?.schedule)
     return await closedGateError(caller, service)
   const run = service.job?.state === 'failed' && !service.spec.mode?.schedule ? service.job.runs?.[0] : undefined
@@ -59,7 +62,7 @@ export function outlookInRollout({ rollout, why }: Service, outlook: Outlook, mo
       ...(rollout.rollback && { phase: 'rolling-back' }),
       ...(rollout.reason && { reason: rollout.reason }),
     },
-    isReached: isReached && monitorMs !== undefined && !rollout.rollback?.isAutomatic,
+    isReached: isReached && monitorMs !== undefined && !isHeldBack({ rollout }) && !rollout.rollback?.isAutomatic,
   }
 }
 

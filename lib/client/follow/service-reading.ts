@@ -1,9 +1,11 @@
 /** Judges one reading of a service against the goal `converged`. */
+
 import type { SkeinError } from '../../base/errors.js'
 import type { ControlCaller } from '../../contract/control.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import { isUnderWay } from '../../model/rollout.js'
+import { isHeldBack } from './canary-wait.js'
 import type { ServiceGoal } from './goals.js'
 import { lastingRejectionOf } from './lasting-rejection.js'
 import { type Outlook, outlookOfService } from './outlook.js'
@@ -30,7 +32,7 @@ export async function judgeService(caller: ControlCaller, reading: ServiceReadin
   const { goal, service, tasks, hasSeenRollout, monitorMs } = reading
   const { specVersion: awaited, acceptsPause, awaitsRun } = goal
   if (awaitsRun && service.job !== undefined) return await judgeRun(caller, service, tasks, awaited ?? service.specVersion)
-  if (acceptsPause && service.rollout?.phase === 'paused') return await judgePause(caller, service, tasks, awaited)
+  if (acceptsPause && isHeldBack(service)) return await judgePause(caller, service, tasks, awaited)
   // Without a change of its own, `converge` waits until a lost slot runs again.
   const followsChange = (awaited !== undefined || hasSeenRollout) && !isUnderWay(service.rollout) && service.job === undefined
   const inMode = outlookInMode(service, tasks, followsChange ? outlookWithoutHomeless : outlookOfService)

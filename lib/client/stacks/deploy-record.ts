@@ -16,12 +16,12 @@ export class DeployRecord {
   readonly addresses = new Map<string, readonly string[]>()
   readonly #flow: Workflow<StackEvent>
   readonly #stack: Stack
-  readonly #rollbackTo: number | undefined
+  readonly rollbackTo: number | undefined
   readonly #changes = new Map<string, StackChange>()
 
   constructor(flow: Workflow<StackEvent>, stack: Stack, release: OpenRelease, rollbackTo: number | undefined) {
     this.release = release
-    this.#rollbackTo = rollbackTo
+    this.rollbackTo = rollbackTo
     this.outcomes = new ServiceOutcomes(flow)
     this.#flow = flow
     this.#stack = stack
@@ -62,7 +62,7 @@ export class DeployRecord {
     return {
       stack: this.#stack.name,
       ...(this.release.number !== undefined && { release: this.release.number }),
-      ...(this.#rollbackTo !== undefined && { rollbackTo: this.#rollbackTo }),
+      ...(this.rollbackTo !== undefined && { rollbackTo: this.rollbackTo }),
       networksCreated: names('network', 'create'),
       secretsCreated: names('secret', 'create'),
       secretsUpdated: names('secret', 'update'),

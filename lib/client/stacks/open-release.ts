@@ -1,8 +1,10 @@
 /** The release that a deploy is making. While the deploy writes, other deploys of the stack wait. */
+
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Params } from '../../contract/control.js'
 import { clipped } from '../../model/event.js'
 import { claimMs, type ReleaseStage } from '../../model/release.js'
+import { isPromotionError } from '../follow/canary-wait.js'
 import { withoutHistory } from '../releases.js'
 import type { Workflow } from '../workflow.js'
 
@@ -60,7 +62,7 @@ export class OpenRelease {
   async fail(error: unknown): Promise<void> {
     const isAborted = isSkeinError(error, 'ERR_SKEIN_ABORTED')
     // The cluster goes on with what was written.
-    if (isAborted && this.#stage === 'written') return
+    if ((isAborted || isPromotionError(error)) && this.#stage === 'written') return
     const outcome = isAborted ? 'interrupted' : isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') ? 'superseded' : 'failed'
     const [firstLine = ''] = messageOf(error).split('\n', 1)
     await this.#end({ stage: 'partial', outcome, reason: isAborted ? '' : clipped(firstLine) })

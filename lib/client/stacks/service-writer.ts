@@ -161,9 +161,12 @@ export class ServiceWriter {
     await this.#record.release.claim()
     const { services } = this.#flow.cluster
     const [current, { call }] = [this.#current.get(spec.name), this.#flow]
-    const written = await (current
+    let written = await (current
       ? services.replace(current.id, spec, current.version, { ...call, ...(takeFrom && { takeFrom }) })
       : services.create(spec, call))
+    // A rollback restores what has run before, and must not wait for a promotion.
+    const isCanary = written.specVersion !== current?.specVersion && written.rollout?.canary?.state === 'starting'
+    if (isCanary && this.#record.rollbackTo !== undefined) written = await services.promoteRollout(written.id, call)
     this.#current.set(spec.name, written)
     return written
   }

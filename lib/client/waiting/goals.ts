@@ -1,8 +1,10 @@
 /** Waits for several goals at once, so that one failure does not hide another. */
+
 import { type ErrorCode, isOneOf } from '../../base/errors.js'
 import { invalidOption, signalOf } from '../../contract/call-options.js'
 import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from '../../contract/waiting.js'
 import type { Goal, Progress } from '../../contract/watch.js'
+import { isPromotionError } from '../follow/canary-wait.js'
 import { Workflow, type WorkflowWorld } from '../workflow.js'
 
 export const timeoutCodes: readonly ErrorCode[] = ['ERR_SKEIN_TIMEOUT', 'ERR_SKEIN_NOT_CONVERGED', 'ERR_SKEIN_OUTCOME_UNKNOWN']
@@ -84,6 +86,8 @@ export function throwGravest(flow: Workflow, outcomes: readonly GoalOutcome[]): 
 }
 
 function rankOf(error: Error): number {
+  // A canary that waits is no failure, and must not hide one.
+  if (isPromotionError(error)) return precedence.length
   const rank = precedence.findIndex((codes) => codes !== 'any other' && isOneOf(error, codes))
   return rank < 0 ? precedence.indexOf('any other') : rank
 }

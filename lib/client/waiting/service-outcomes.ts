@@ -5,6 +5,7 @@ import { limited } from '../../base/limited.js'
 import type { Service } from '../../contract/service-state.js'
 import type { GoalOutcome, NamedGoal, ServiceOutcome } from '../../contract/waiting.js'
 import { isUnderWay } from '../../model/rollout.js'
+import { isPromotionError } from '../follow/canary-wait.js'
 import { goalAfter, type ServiceGoal } from '../follow/goals.js'
 import type { Workflow } from '../workflow.js'
 import { followAll, throwGravest, timeoutCodes } from './goals.js'
@@ -21,6 +22,8 @@ export class ServiceOutcomes {
   /** By name, as last read. */
   readonly #services = new Map<string, Service>()
   readonly #outcomes = new Map<string, GoalOutcome>()
+  /** The names whose rollouts were under way when they were added. */
+  readonly #unfinished = new Set<string>()
 
   constructor(flow: Workflow) {
     this.#flow = flow
@@ -38,6 +41,7 @@ export class ServiceOutcomes {
   add(service: Service): void {
     this.#services.set(service.name, service)
     this.#outcomes.delete(service.name)
+    if (isUnderWay(service.rollout)) this.#unfinished.add(service.name)
   }
 
   /**
@@ -92,6 +96,9 @@ export class ServiceOutcomes {
     for (const words of unplaced.slice(0, unplacedShownMax)) flow.warn('placement', `${words}; it starts when a node has room`)
     if (more > 0) flow.warn('placement', `${more} more slots of ${name} have no node`)
     if (rollout?.phase === 'paused') flow.note('rollout', `${name}: its rollout stays paused (skein rollout status ${name})`)
+    if (rollout?.phase === 'updating' && rollout.canary?.state === 'waiting')
+      flow.note('rollout', `${name}: its canary still waits (skein rollout status ${name})`)
+    if (rollout?.canary?.reason && this.#unfinished.has(name)) flow.note('rollout', `${name}: ${rollout.canary.reason}`)
     if (rollout?.phase === 'pending')
       flow.note('rollout', `${name}: no task has tried this version; its rollout goes on with the first task`)
   }
@@ -102,6 +109,7 @@ function stateAfter(waited: GoalOutcome | undefined): ServiceOutcome['state'] {
   const { error } = waited
   if (error === undefined) return 'converged'
   if (isSkeinError(error, 'ERR_SKEIN_ROLLED_BACK')) return 'rolled-back'
+  if (isPromotionError(error)) return 'canary'
   if (isSkeinError(error, 'ERR_SKEIN_UPDATE_PAUSED')) return 'paused'
   if (isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) return 'superseded'
   return isOneOf(error, timeoutCodes) ? 'timed-out' : 'failed'

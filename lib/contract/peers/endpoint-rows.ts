@@ -1,7 +1,7 @@
 /** Gossip rows with the addresses of tasks. Only a task's node writes its row. Each network has its own gossip scope. */
 
 import { parseHostPort } from '../../base/host-port.js'
-import { isFailing } from '../../model/health.js'
+import { isFailing, isUnready } from '../../model/health.js'
 import { type InNamespace, inNamespace } from '../../model/namespace.js'
 import type { NetworkRef } from '../../model/network.js'
 import { hasOwnAddress } from '../../model/port.js'
@@ -54,7 +54,7 @@ export const readEndpointRow = object({
 /** The row for a running task. Undefined if the task has no endpoint. */
 export function endpointRowOf(task: AssignedTask, { state, message }: TaskReport, address: string): EndpointRow | undefined {
   // Tasks on an outbound-only peer cannot be reached.
-  if (state !== 'running' || address === '') return undefined
+  if (state !== 'running' || address === '' || isUnready({ message })) return undefined
   const isStopping = task.desired === 'shutdown' || task.desired === 'remove'
   return {
     serviceName: task.serviceName,

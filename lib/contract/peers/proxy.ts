@@ -1,4 +1,5 @@
 /** The leader's requests to the proxies. */
+import type { CanaryReport } from '../../model/canary.js'
 import type { TaskPort } from '../../model/port.js'
 
 export type ProxyRequest =
@@ -6,10 +7,13 @@ export type ProxyRequest =
   | { readonly type: 'challenge'; readonly host: string; readonly token: string; readonly answer: string }
   /** Asks whether the node listens on a port, for routes of that scheme or as a published port of `service`. */
   | { readonly type: 'listener'; readonly port: number; readonly scheme: 'http' | 'https'; readonly service?: string }
+  /** Asks for the requests that the node has counted for canaries. */
+  | { readonly type: 'canaries' }
   /** Asks whether a local task accepts connections. */
   | { readonly type: 'probe'; readonly task: string; readonly port: TaskPort }
 
 export interface ProxyAnswer {
+  readonly canaries?: readonly CanaryReport[] | undefined
   readonly problem?: string | undefined
   /** The node's addresses at which the listener is reached. */
   readonly addresses?: readonly string[] | undefined

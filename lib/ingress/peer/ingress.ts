@@ -140,10 +140,10 @@ export class Ingress implements TaskTraffic {
     if (this.#needsProxyFor(local)) this.#startProxy()
   }
 
-  setHealth(id: string, health: 'healthy' | 'unhealthy'): void {
+  setHealth(id: string, health: 'healthy' | 'unhealthy' | 'unready'): void {
     const was = this.#tasks.get(id)
     if (was === undefined) return
-    const local = { ...was, isUnhealthy: health === 'unhealthy' }
+    const local = { ...was, isUnhealthy: health !== 'healthy', isUnready: health === 'unready' }
     this.#tasks.set(id, local)
     this.#send('setTask', id, local)
   }

@@ -1,8 +1,9 @@
 /** Connects to the tasks of a service, on this node or through a tunnel. Nothing is sent before a task has accepted. */
+import { randomUUID } from 'node:crypto'
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
-import type { Balancer, Catalog } from '../../discovery/index.js'
+import { type Balancer, CanaryCounter, type Catalog } from '../../discovery/index.js'
 import type { CatalogTask } from '../../model/catalog.js'
 import { holdMsMax } from '../../model/http-route.js'
 import type { Destination } from '../destination.js'
@@ -38,15 +39,18 @@ const attemptMs = 1_500
 const avoidMs = 50
 /** Longer than the second between two notices about an unhealthy task. */
 const unhealthyMs = 1_500
+const noneReady = 'no task is ready'
 const pauseMs = { first: 10, most: 200 }
 
 export class Dialer {
   readonly holds = new Holds()
+  readonly canaries: CanaryCounter
   readonly #world: DialerWorld
   readonly #observers = new Set<(task: string) => void>()
 
   constructor(world: DialerWorld) {
     this.#world = world
+    this.canaries = new CanaryCounter(world.catalog, randomUUID())
     world.catalog.observe(({ tasks, removed }) => {
       for (const id of [...removed, ...tasks.filter(({ state }) => state !== 'ready').map((task) => task.id)]) this.#notify(id)
     })
@@ -65,11 +69,13 @@ export class Dialer {
     }
     const beganMs = performance.now()
     let tried: Set<string> | undefined
-    let why = 'no task is ready'
+    let why = noneReady
     for (let nowMs = beganMs; nowMs < beganMs + holdMs && client?.destroyed !== true; nowMs = performance.now()) {
       const task = this.#pick(to, nowMs, tried)
       if (task === undefined) {
         if (catalog.service(to.service) === undefined) break
+        // The wait hides a restart. A failed ready check may last long, and waiting clients would pile up.
+        if (tried === undefined && catalog.tasksOf(to.service).some(({ isUnready }) => isUnready)) break
         tried = undefined
         await sleep(Math.min(pauseMs.first + (nowMs - beganMs) / 4, pauseMs.most))
         continue
@@ -77,7 +83,9 @@ export class Dialer {
       try {
         return { task: task.id, stream: to.reuse?.(task.id) ?? (await this.#openCounted(task, to)) }
       } catch (error) {
+        const isFirst = why === noneReady
         why = messageOf(error)
+        if (isFirst && to.carries === 'http' && why.includes('ECONNREFUSED')) this.canaries.refused(task.id)
         tried = (tried ?? new Set<string>()).add(task.id)
         counters.add('retries')
       }

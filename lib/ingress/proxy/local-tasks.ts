@@ -28,6 +28,8 @@ export interface LocalTask {
   readonly ownHost: string | undefined
   /** Its last health probe failed. */
   readonly isUnhealthy?: boolean
+  /** It fails its ready check. Its own node refuses connections, so this holds while no manager can update the catalog. */
+  readonly isUnready?: boolean
   /** Its service's drain time. The task keeps it, because a removed service has left the catalog. */
   readonly drainMs?: number | undefined
 }
@@ -61,6 +63,7 @@ export class LocalTasks {
   connect(id: string, ref: PortRef, carries: Carries): Duplex {
     const task = this.#tasks.get(id)
     if (task === undefined) throw new Error(`task ${id} takes no connections`)
+    if (task.isUnready) throw new Error(`task ${id} is not ready`)
     const at = findPort(task.ports, ref)?.at ?? undeclared(task, ref)
     if (at === undefined) throw new Error(`task ${id} has no port ${ref.name ?? ref.target ?? 'PORT'}/${ref.protocol}`)
     const socket = ref.protocol === 'udp' ? connectUdp(at) : connectTcp(at, carries)

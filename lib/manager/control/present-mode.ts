@@ -22,7 +22,8 @@ export function presentMode(view: View, service: ServiceRecord): Pick<Service, '
 
 function presentGate(gate: Gate): Pick<Service, 'gate'> {
   if (gate.state === 'open') return {}
-  if (gate.state === 'wait') return { gate: { state: gate.isStuck ? 'stuck' : 'waiting' } }
+  if (gate.state === 'wait')
+    return { gate: { state: gate.isStuck ? 'stuck' : 'waiting', ...(gate.canaryOf && { canaryOf: gate.canaryOf }) } }
   return { gate: { state: 'failed', ...(gate.task && { failedTask: taskId(gate.task) }) } }
 }
 

@@ -1,6 +1,8 @@
 /** Rollouts and kept versions as the public API shows them. Pure. */
+
 import type { ServiceVersion } from '../../contract/rollouts.js'
 import type { Rollout, Service } from '../../contract/service-state.js'
+import { openCanaryOf, promotionAtMs } from '../../model/canary.js'
 import { secretsOfRoutes } from '../../model/http-route.js'
 import { isUnderWay, type Rollout as RolloutRecord, untriedReason } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
@@ -13,7 +15,7 @@ export function presentRollout(view: View, service: ServiceRecord, record: Rollo
   // Clients wait for a rollout that is under way, and this one cannot end before the service gets a task.
   const isPending = isUnderWay(record) && spec !== undefined && record.reason === untriedReason && isIdle(view, service.id, spec)
   const phase = isPending ? 'pending' : record.phase
-  const reason = [rollback?.failure ?? '', record.reason].filter((text) => text !== '').join('; then ')
+  const reason = [rollback?.failure ?? record.canary?.reason ?? '', record.reason].filter((text) => text !== '').join('; then ')
   const rollout: Rollout = {
     specVersion,
     phase,
@@ -26,9 +28,20 @@ export function presentRollout(view: View, service: ServiceRecord, record: Rollo
     reason,
     ...(failedTask !== undefined && { failedTask }),
     ...(rollback && { rollback: { from: rollback.from, to: rollback.to, isAutomatic: rollback.failure !== undefined } }),
+    ...presentCanary(service, record),
     ...(isDismissed && { isDismissed }),
   }
   return { rollout, update: { state: swarmState(record), message: reason || `${done} of ${total} slots done` } }
+}
+
+function presentCanary(service: ServiceRecord, record: RolloutRecord): Pick<Rollout, 'canary'> {
+  const canary = openCanaryOf(service)
+  if (canary === undefined)
+    return record.canary?.stage === 'promoted' ? { canary: { state: 'promoted', reason: record.canary.reason ?? '' } } : {}
+  if (canary.stage === 'starting') return { canary: { state: 'starting' } }
+  const atMs = promotionAtMs(service, canary)
+  if (atMs === undefined) return { canary: { state: 'waiting' } }
+  return { canary: { state: 'watching', ...(isUnderWay(record) && { promoteAt: new Date(atMs) }) } }
 }
 
 function swarmState({ phase, rollback }: RolloutRecord): string {

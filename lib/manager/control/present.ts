@@ -8,13 +8,14 @@ import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import type { KeyObject } from '../../contract/watch.js'
 import { driverTroubles } from '../../model/driver-status.js'
+import { isUnready } from '../../model/health.js'
 import type { KeyValue } from '../../model/kv.js'
 import { defaultNamespace, inNamespace } from '../../model/namespace.js'
 import type { Network as NetworkRecord } from '../../model/network.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
 import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../model/task.js'
-import { delayText, heldUpdate, isAway, isNodeAway, isSuspended } from '../../orchestrator/index.js'
+import { delayText, heldUpdate, isAway, isNodeAway, isSuspended, unreadyTasksOf } from '../../orchestrator/index.js'
 import type { View } from '../../store/view.js'
 import { presentMode } from './present-mode.js'
 import { presentRollout } from './present-rollout.js'
@@ -46,10 +47,18 @@ export function presentService(view: View, service: ServiceRecord): Service {
     ...(ports && { ports }),
     ...(service.previous && { previous: service.previous }),
     specVersion: service.specVersion,
+    ...(service.spec.task.ready && presentReadiness(view, service, running)),
     ...presentMode(view, service),
     ...(service.rollout && presentRollout(view, service, service.rollout)),
     running,
   }
+}
+
+function presentReadiness(view: View, { id, spec }: ServiceRecord, running: number): Pick<Service, 'ready' | 'why'> {
+  const unready = unreadyTasksOf(view, id)
+  const [first] = unready
+  const ready = Math.max(0, running - unready.filter(({ observed }) => observed === 'running').length)
+  return { ready, ...(first && { why: `${spec.name}.${first.slot} is ${first.message}` }) }
 }
 
 export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Task {
@@ -81,7 +90,13 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     finished: end === 'finished',
     away: isAway(view, task) || isLeftBehind(view, task),
     ...(isSuspended(view, task) && { suspended: true }),
+    ...readyOf(view, task),
   }
+}
+
+function readyOf(view: View, task: TaskRecord): Pick<Task, 'ready'> | undefined {
+  if (task.observed !== 'starting' && task.observed !== 'running') return undefined
+  return view.spec(task.service, task.specVersion)?.task.ready && { ready: task.observed === 'running' && !isUnready(task) }
 }
 
 function imageOf(view: View, { service, specVersion, node = '' }: TaskRecord): Pick<Task, 'image'> | undefined {

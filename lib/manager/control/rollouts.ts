@@ -7,7 +7,7 @@ import type { rolloutVerbs } from '../../contract/rollouts.js'
 import type { Sight } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { ServiceSpec } from '../../model/service.js'
-import { newTry, rehearse, requestedRollback } from '../../orchestrator/index.js'
+import { newTry, promotionOps, rehearse, requestedAbort, requestedRollback } from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
 import { findService } from '../../store/index.js'
 import { within } from '../../store/within.js'
@@ -36,6 +36,14 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       const steer: Op = { op: 'rollout.steer', id, action }
       await submit(action === 'resume' ? [steer, ...newTry(view(), id)] : [steer], context)
       return shown(id, context)
+    },
+    'rollouts.decide': async ({ ref, action }, context) => {
+      await once(context, async () => {
+        const service = find(ref, context)
+        const ops = action === 'abort' ? [requestedAbort(view(), service)] : promotionOps(service)
+        if (ops.length > 0) await submit(ops, context)
+      })
+      return shown(ref, context)
     },
     'rollouts.versions': async ({ ref }, context) => ({ items: presentVersions(view(), find(ref, context)) }),
     'rollouts.plan': async ({ specs: given, missing, removed = [] }, context) => {

@@ -11,7 +11,14 @@ export type NodeAnswer = ProxyAnswer & { readonly node: Node }
 /** Two rounds of questions fit into a call's default deadline. */
 const answerMs = 4_000
 const words = v.pipe(v.string(), v.maxLength(4_096))
-const answerSchema = v.object({ problem: v.optional(words), addresses: v.optional(v.array(words)) })
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const requestCount = v.object({ requests: count, errors: count })
+const canaryReport = v.object({ service: words, period: words, counter: words, canary: requestCount, old: requestCount })
+const answerSchema = v.object({
+  canaries: v.optional(v.array(canaryReport)),
+  problem: v.optional(words),
+  addresses: v.optional(v.array(words)),
+})
 
 /** The leader's access to the proxies of the nodes. A failed request is returned as the node's `problem`. */
 export class Proxies {

@@ -2,6 +2,7 @@
 
 import { parseHostPort } from '../../base/host-port.js'
 import type { PathStep } from '../../contract/routes.js'
+import { openCanaryOf } from '../../model/canary.js'
 import { isContainer } from '../../model/driver-abilities.js'
 import { isFailing } from '../../model/health.js'
 import { RouteIndex } from '../../model/http-route.js'
@@ -11,6 +12,7 @@ import type { Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
 import { taskId } from '../../model/task.js'
 import type { UrlTarget } from '../../model/url-target.js'
+import { unreadyTasksOf } from '../../orchestrator/index.js'
 import { allRoutes, type OwnedRoute, pemOf } from '../../store/nouns/service/http-routes.js'
 import type { View } from '../../store/view.js'
 import { type NamespaceView, within } from '../../store/within.js'
@@ -147,19 +149,26 @@ function judgeCertificate({ view, open, wallMs, acmeFailure }: WalkWorld, host: 
 
 async function walkTasks({ view, proxies, explain }: WalkWorld, { service, port }: Backend): Promise<readonly PathStep[]> {
   const tasks = [...view.tasksOfService(service.id)]
+  const canary = openCanaryOf(service)
+  const withheldFrom = canary?.percent === 0 ? canary.fromVersion : Number.POSITIVE_INFINITY
+  const [unready, ...alsoUnready] = unreadyTasksOf(view, service.id)
   const healthy = tasks.flatMap((task) => {
     const node = view.node(task.node ?? '')
-    const isServing = task.desired === 'running' && task.observed === 'running' && !isFailing(task)
+    const isServing =
+      task.desired === 'running' && task.observed === 'running' && !isFailing(task) && task.specVersion < withheldFrom
     return isServing && node !== undefined && node.state !== 'down' ? [{ task: taskId(task), node }] : []
   })
   if (healthy.length === 0) {
-    const latest = tasks.findLast(({ desired }) => desired === 'running') ?? tasks.at(-1)
+    const latest = unready ?? tasks.findLast(({ desired }) => desired === 'running') ?? tasks.at(-1)
     const why = latest === undefined ? (presentMode(view, service).why ?? 'it has no tasks; scale it up') : await explain(latest)
     return [found('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${why}`)]
   }
   const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.ask(node, { type: 'probe', task, port }))
+  const has = `service ${service.spec.name} has ${healthy.length}`
   return [
-    found('healthy task', 'ok', `service ${service.spec.name} has ${healthy.length}`),
+    unready === undefined
+      ? found('healthy task', 'ok', has)
+      : found('healthy task', 'warning', `${has}, and ${alsoUnready.length + 1} not ready: ${await explain(unready)}`),
     judgeProbes(await Promise.all(probes)),
   ]
 }

@@ -4,6 +4,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { clipped, type EventFacts } from '../../model/event.js'
+import { isUnready } from '../../model/health.js'
 import { levelOf } from '../../model/level.js'
 import { inNamespace, namespaceOf } from '../../model/namespace.js'
 import { type Task, taskId, wasDisplaced } from '../../model/task.js'
@@ -21,13 +22,14 @@ interface EventRecorderWorld extends Pick<ControlWorld, 'agentLogs'> {
   readonly term: number
 }
 
-/** The failures of one service since the last round. */
+/** The failures and changes of readiness of one service since the last round. */
 interface Failures {
   readonly service: string
   /** The id of the tasks' namespace, which may be removed and created again before the round. */
   readonly namespaceId: string | undefined
   readonly first: Task[]
-  more: number
+  /** The number of further events, by action. */
+  readonly more: Map<string, number>
 }
 
 /** The pause between two commands. With the limits below, it bounds the cost of any number of failures. */
@@ -38,7 +40,7 @@ const linesMax = 10
 /** A node that takes longer would delay the other events, so the failure is recorded without its output. */
 const linesWithinMs = 2_000
 
-/** Records the events that apply cannot derive: this leader's election, and failed tasks with their last output. */
+/** Records the events that apply cannot derive: this leader's election, failed tasks with their last output, and changes of readiness. */
 export class EventRecorder implements Keeper {
   readonly name = 'events'
   readonly #world: EventRecorderWorld
@@ -69,12 +71,18 @@ export class EventRecorder implements Keeper {
     if (change.kind === 'cluster') this.#woken.resolve()
     if (change.kind !== 'task' || change.type !== 'set') return
     const { object: task, was } = change
-    if (task.observed !== 'failed' && task.observed !== 'rejected') return
-    if (task.observed === was?.observed || wasDisplaced(task) || !this.#isSupported) return
+    const hasFailed = (task.observed === 'failed' || task.observed === 'rejected') && task.observed !== was?.observed
+    const changesReadiness = task.observed === 'running' && was?.observed === 'running' && isUnready(task) !== isUnready(was)
+    if (!(hasFailed || changesReadiness) || wasDisplaced(task) || !this.#isSupported) return
     const service = serviceNameOf(this.#world.store.view(), task)
-    const failures = this.#failures.get(task.service) ?? { service, namespaceId: this.#namespaceIdOf(task), first: [], more: 0 }
+    const failures = this.#failures.get(task.service) ?? {
+      service,
+      namespaceId: this.#namespaceIdOf(task),
+      first: [] as Task[],
+      more: new Map<string, number>(),
+    }
     if (failures.first.length < tasksPerService) failures.first.push(task)
-    else failures.more++
+    else failures.more.set(summaryActionOf(task), (failures.more.get(summaryActionOf(task)) ?? 0) + 1)
     this.#failures.set(task.service, failures)
     this.#woken.resolve()
   }
@@ -117,17 +125,18 @@ export class EventRecorder implements Keeper {
       const detail = clipped(node === undefined ? task.message : `on ${node.name}: ${task.message}`)
       return {
         kind: 'task',
-        action: task.observed,
+        action: actionOf(task),
         name: `${service}.${task.slot}`,
         detail,
-        lines: await this.#lastLines(task),
+        ...(task.observed !== 'running' && { lines: await this.#lastLines(task) }),
         ...where,
       }
     }
     const events = await Promise.all(first.map(describe))
-    return more === 0
-      ? events
-      : [...events, { kind: 'task', action: 'failed', name: `${service}.*`, detail: `${more} more`, ...where }]
+    const rest = [...more].map(
+      ([action, count]): EventFacts => ({ kind: 'task', action, name: `${service}.*`, detail: `${count} more`, ...where }),
+    )
+    return [...events, ...rest]
   }
 
   /** Never rejects: if the node fails to answer, the lines read so far are returned. */
@@ -154,4 +163,13 @@ export class EventRecorder implements Keeper {
       logger.debug({ error: messageOf(error) }, 'events could not be recorded')
     }
   }
+}
+
+function actionOf(task: Task): string {
+  if (task.observed !== 'running') return task.observed
+  return isUnready(task) ? 'unready' : 'ready'
+}
+
+function summaryActionOf(task: Task): string {
+  return task.observed === 'running' ? actionOf(task) : 'failed'
 }

@@ -1,4 +1,5 @@
 /** What all rules of one plan know about a service, and how they read a slot that holds two live tasks. Pure. */
+import type { OpenCanary } from '../../model/canary.js'
 import { isUnderWay, lastGood } from '../../model/rollout.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
@@ -17,10 +18,25 @@ export interface Course {
   readonly policy: Policy
   readonly freshness: Freshness
   readonly gate: Gate
+  /** Set while a canary holds the rollout back. */
+  readonly canary?: OpenCanary | undefined
+}
+
+/**
+ * With start-first, canaries run beside the old tasks of their slots. The usual rules then see only the old tasks, and treat them as
+ * during a pause, while `canary-tasks` keeps the canaries. With stop-first, the usual rules update the canaries' slots.
+ */
+export function hasCanariesBeside({ canary, policy }: Course): boolean {
+  return canary !== undefined && policy.order === 'start-first'
 }
 
 /** True while no further slot may get the current version. */
-export function isHeld({ service, gate }: Course): boolean {
+export function isHeld(course: Course): boolean {
+  return isStopped(course) || hasCanariesBeside(course)
+}
+
+/** True while no task of the current version may be added, not even a canary. */
+export function isStopped({ service, gate }: Course): boolean {
   return service.rollout?.phase === 'paused' || gate.state !== 'open'
 }
 
@@ -31,11 +47,12 @@ export function isHeld({ service, gate }: Course): boolean {
 export function versionFor(course: Course, { tasks }: Slot): number | undefined {
   const { specVersion, rollout, kept } = course.service
   if (rollout?.rollback !== undefined) return specVersion
-  if (!isHeld(course)) return versionDuringTrial(course, tasks) ?? specVersion
+  const firstCanary = isHeld(course) ? undefined : course.canary?.fromVersion
+  if (!isHeld(course) && firstCanary === undefined) return versionDuringTrial(course, tasks) ?? specVersion
   const last = tasks.find(isMeantToRun) ?? tasks.findLast(({ desired }) => desired !== 'remove')
   const fallback = rollout?.phase === 'completed' ? undefined : lastGood(kept)
   if (last === undefined) return fallback?.specVersion ?? (course.gate.state === 'open' ? specVersion : undefined)
-  return last.specVersion < (rollout?.specVersion ?? 0) ? last.specVersion : specVersion
+  return last.specVersion < (firstCanary ?? rollout?.specVersion ?? 0) ? last.specVersion : specVersion
 }
 
 /**
@@ -79,8 +96,12 @@ export function versionForMove(course: Course, task: Task): number {
 }
 
 /** Reads a slot. In an exchange, the slot is filled by its running task, the incumbent, and also has a `successor`. */
-export function placeOf(course: Course, slot: Slot): Place {
-  const { view, service, nowMs } = course
+export function placeOf(course: Course, whole: Slot): Place {
+  const { view, service, nowMs, canary } = course
+  const slot =
+    canary && hasCanariesBeside(course)
+      ? { ...whole, tasks: whole.tasks.filter((task) => task.specVersion < canary.fromVersion) }
+      : whole
   const specVersion = versionFor(course, slot) ?? service.specVersion
   const isCurrent = specVersion === service.specVersion
   const spec = isCurrent ? course.spec : (view.spec(service.id, specVersion) ?? course.spec)

@@ -1,4 +1,5 @@
 /** Decides whether the version of a rollout has failed in a slot. Pure. */
+import { isUnready, unreadyWords } from '../../model/health.js'
 import type { Rollout } from '../../model/rollout.js'
 import { endedWithNode, stoppedMessage, type Task } from '../../model/task.js'
 import { waitsForData } from '../../model/volume.js'
@@ -57,9 +58,12 @@ export function deadlineOf({ view, policy }: Course, rollout: Rollout, task: Tas
 
 export function missedDeadline(course: Course, task: Task): Failure {
   const key = course.service.rollout?.rollback === undefined ? 'update' : 'rollback'
+  const limit = `within ${timeToHealthMs(course.policy, task) / 1000} s (${key}.progressDeadlineMs)`
+  if (isUnready(task))
+    return { task, reason: `${nameOf(course, task)} was not ready ${limit}: ${task.message.slice(unreadyWords.length)}` }
   const words =
     task.observed === 'starting'
-      ? `did not get healthy within ${timeToHealthMs(course.policy, task) / 1000} s (${key}.progressDeadlineMs)`
+      ? `did not get healthy ${limit}`
       : `has made no progress since it was ${task.observed}: ${task.message}`
   return { task, reason: `${nameOf(course, task)} ${words}` }
 }

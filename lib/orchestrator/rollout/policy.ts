@@ -2,14 +2,14 @@
 
 import { testMonitorMs } from '../../base/test-settings.js'
 import { healthDeadlineMs, reportedDeadlineMs } from '../../model/health.js'
-import { claimsOfTask } from '../../model/port.js'
 import { defaultMonitorMs, lastGood } from '../../model/rollout.js'
-import type { UpdateOrder, UpdatePolicy } from '../../model/rollout-policy.js'
+import type { UpdatePolicy } from '../../model/rollout-policy.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
 import { specFields } from '../../model/spec-fields.js'
 import type { Task } from '../../model/task.js'
+import { defaultOrder } from '../../model/update-order.js'
 
-export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism'>> {
+export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism' | 'canary'>> {
   /** Undefined: one slot first, then as many as are done. Infinity: all. */
   readonly parallelism: number | undefined
   readonly minRunning: number
@@ -50,17 +50,6 @@ export function policyOf(
 /** The time that a starting task has to get healthy. */
 export function timeToHealthMs({ progressDeadlineMs, isDeadlineGiven }: Policy, task: Task): number {
   return isDeadlineGiven ? progressDeadlineMs : Math.max(progressDeadlineMs, reportedDeadlineMs(task))
-}
-
-/** Two tasks of a slot may overlap only if they cannot collide. A task without `ports` may listen on a port of its own choice. */
-export function defaultOrder(task: ResolvedServiceSpec['task']): UpdateOrder {
-  const getsPorts = (task.ports ?? []).length > 0 && claimsOfTask(task).length === 0
-  return getsPorts && !hasOwnVolume(task) ? 'start-first' : 'stop-first'
-}
-
-/** True if the task can write to storage that outlives it. */
-function hasOwnVolume({ mounts = [] }: ResolvedServiceSpec['task']): boolean {
-  return mounts.some((mount) => mount.type !== 'tmpfs' && mount.source !== undefined && mount.readOnly !== true)
 }
 
 /** Counts over the slots of a service. */

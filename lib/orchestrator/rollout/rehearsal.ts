@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { digestsOfFiles } from '../../model/blob.js'
+import { openCanaryOf } from '../../model/canary.js'
 import type { TaskObservation } from '../../model/command.js'
 import { inNamespace } from '../../model/namespace.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
@@ -26,6 +27,7 @@ import { planService } from '../replicated.js'
 import { isMeantToRun, nodeIsGone } from '../task-facts.js'
 import { changedFields } from './changed-fields.js'
 import { refuseUpdateOverBudget } from './drain.js'
+import { promotionOps } from './rollback.js'
 import { StepLog } from './step-log.js'
 import { unplacedOf } from './unplaced.js'
 
@@ -117,7 +119,7 @@ class Stage {
       : { op: 'service.create', id, spec: ungated, ...inNamespace(this.#namespace) }
     this.#applyOverQuota([write, ...newDeploy(tables, id, spec)])
     const log = new StepLog(tables, id)
-    const report = yield* this.#playOut(id, log)
+    const report = yield* this.#playOut(id, log, was?.specVersion ?? 0)
     const unplaced = unplacedOf(tables, id, report)
     const change = isDeepStrictEqual(was?.spec, spec) ? 'none' : 'update'
     return {
@@ -131,8 +133,11 @@ class Stage {
     }
   }
 
-  /** Plays until the service is at rest or stuck. Returns the scheduler's last report on the service. */
-  *#playOut(id: string, log: StepLog): Generator<void, PlacementReport | undefined> {
+  /**
+   * Plays until the service is at rest or stuck. Returns the scheduler's last report on the service.
+   * @param wasVersion The canary of any later spec version is assumed to pass.
+   */
+  *#playOut(id: string, log: StepLog, wasVersion: number): Generator<void, PlacementReport | undefined> {
     const tables = this.#tables
     for (;;) {
       const { version } = tables
@@ -148,6 +153,8 @@ class Stage {
       }
       yield* this.#carryOut([{ op: 'tasks.observe', updates: this.#obedientReports(id) }], log)
       log.endRound()
+      const service = tables.service(id) as Service
+      if (service.specVersion > wasVersion && openCanaryOf(service)?.stage === 'watching') this.#apply(promotionOps(service))
       if (log.isFull || tables.service(id)?.rollout?.stuckSinceMs !== undefined) return report
       if (tables.version !== version) continue
       if (wakeAtMs === undefined) return report

@@ -2,7 +2,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
-import { lastGood, type RollbackCause } from '../../model/rollout.js'
+import { openCanaryOf } from '../../model/canary.js'
+import { hasEnded, lastGood, type RollbackCause } from '../../model/rollout.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
 import { admitService } from '../../store/nouns/namespace/admit.js'
@@ -29,6 +30,40 @@ export function requestedRollback(view: View, service: Service, to: number | und
   if (numbers.includes(target)) return rollbackOp(view, service, { to: target })
   const words = `to: expected an earlier version of ${spec.name} that is kept (${numbers.join(', ')}), got ${target}`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'to', got: target })
+}
+
+/** Fails an unfinished update on request. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function requestedAbort(view: View, service: Service): Op {
+  const { spec, rollout, kept } = service
+  if (rollout === undefined || hasEnded(rollout) || rollout.rollback !== undefined) {
+    const why =
+      rollout === undefined
+        ? 'it was never updated'
+        : hasEnded(rollout)
+          ? 'its last rollout has ended'
+          : 'it is being rolled back already'
+    const words = `service ${spec.name} has no update to abort: ${why}; see skein rollout status ${spec.name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no rollout' })
+  }
+  const good = lastGood(kept)
+  if (good !== undefined) return rollbackOp(view, service, { to: good.specVersion, failure: 'aborted on request' })
+  const words = `service ${spec.name} has no good version to return to; deploy a fix, or see skein rollout history ${spec.name}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier version' })
+}
+
+/** Ends a canary on request, also a paused one. Empty if it is promoted already. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function promotionOps(service: Service): readonly Op[] {
+  const { id, spec, rollout } = service
+  if (rollout?.canary?.stage === 'promoted') return []
+  if (rollout === undefined || openCanaryOf(service) === undefined) {
+    const why = rollout?.rollback?.failure === undefined ? '' : `: its update was rolled back (${rollout.rollback.failure})`
+    const words = `service ${spec.name} has no canary to promote${why}; see skein rollout status ${spec.name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no canary' })
+  }
+  return [
+    { op: 'rollout.canary', id, specVersion: rollout.specVersion, stage: 'promoted', reason: 'promoted on request' },
+    { op: 'rollout.steer', id, action: 'resume' },
+  ]
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION straight after an automatic rollback, where `deploy || rollback` would go too far */

@@ -1,6 +1,6 @@
 /** Sorts the slots of a service by what a rollout or a drain has to do with them, and counts them. Pure. */
 
-import { isFailing } from '../../model/health.js'
+import { isFailing, isUnready } from '../../model/health.js'
 import { isUnderWay, type Rollout } from '../../model/rollout.js'
 import { isTerminal, type Task } from '../../model/task.js'
 import { waitsForData } from '../../model/volume.js'
@@ -8,6 +8,7 @@ import { isHomeless } from '../../scheduler/index.js'
 import { transferHolding } from '../../store/nouns/transfer/queries.js'
 import { earlier } from '../plan.js'
 import { startsAtMs } from '../restart.js'
+import type { Slot } from '../slots.js'
 import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { type Course, versionFor } from './course.js'
@@ -44,7 +45,7 @@ export class Tally implements Counts {
   wakeAtMs: number | undefined
   deadlineAtMs: number | undefined
   /** Running tasks without a successor, of an earlier version. */
-  readonly outdated: Serving[] = []
+  outdated: Serving[] = []
   /** Running tasks without a successor, which must leave their node. */
   readonly leaving: Serving[] = []
   /** Outdated tasks that do not run, so that replacing them interrupts nothing. */
@@ -54,6 +55,8 @@ export class Tally implements Counts {
   readonly overdue: Task[] = []
   /** The first new task that may not start because of its data. It has no deadline. */
   waitingForData: Task | undefined
+  /** The first new task that has been ready and is not now. Its node never ends it, so it does not count as moving. */
+  unready: Task | undefined
   /** Failures that the rollout's record does not have yet, by slot. */
   readonly failures = new Map<number, Failure>()
   /** As in the record, with the new failures. */
@@ -82,13 +85,17 @@ export class Tally implements Counts {
   add(place: Place): void {
     const { slot, occupancy, successor } = place
     this.total++
-    const crash = this.#rollout && crashIn(this.#course, this.#rollout, slot)
-    if (crash !== undefined) this.#fail(slot.number, crash)
+    this.noteCrash(slot)
     const task = occupancy.state === 'filled' ? occupancy.task : undefined
     if (occupancy.state === 'ended') this.done += occupancy.verdict.kind === 'finished' ? 1 : 0
     else if (task === undefined || !isServing(task)) this.#addDown(place, task)
     else if (successor === undefined) this.#addServing({ place, task })
     else this.#addExchange({ place, task }, successor)
+  }
+
+  noteCrash(slot: Slot): void {
+    const crash = this.#rollout && crashIn(this.#course, this.#rollout, slot)
+    if (crash !== undefined) this.#fail(slot.number, crash)
   }
 
   /** True if the time lies ahead. The planner is then woken at that time. */
@@ -103,7 +110,9 @@ export class Tally implements Counts {
     const { view, freshness } = this.#course
     const { place, task } = serving
     const isCurrent = freshness.isCurrent(task)
-    if (isCurrent && isFailing(task) && !mustLeave(view, task)) {
+    // A task from before the rollout has been ready, and no step of the rollout depends on it.
+    const isExcused = isUnready(task) && task.specVersion < (this.#rollout?.specVersion ?? 0)
+    if (isCurrent && isFailing(task) && !isExcused && !mustLeave(view, task)) {
       // The task either recovers or is ended by its node. Until then the slot has proved nothing.
       this.#addDown(place, task)
       return
@@ -128,15 +137,16 @@ export class Tally implements Counts {
   }
 
   #addExchange(serving: Serving, successor: Task): void {
-    const isUnplaced = this.#isUnplaced(successor)
+    const isUnplaced = this.isUnplaced(successor)
     const isStranded = isUnplaced && mustLeave(this.#course.view, serving.task)
     this.serving++
-    if (isFailing(successor)) this.isMoving = true
+    if (isServing(successor) && isUnready(successor)) this.unready ??= successor
+    else if (isFailing(successor)) this.isMoving = true
     // A task that cannot leave its node must not hold up the tasks that can.
     if (!isStranded) this.doubled++
     if (this.#course.freshness.isCurrent(serving.task)) this.#addRunning(serving.task.observedAtMs, 1)
     else this.open++
-    if (this.#isOverdue(successor)) this.overdue.push(successor)
+    if (this.isOverdue(successor)) this.overdue.push(successor)
     else this.exchanges.push({ ...serving, successor, isUnplaced })
   }
 
@@ -147,8 +157,9 @@ export class Tally implements Counts {
       if (versionFor(this.#course, slot) !== task.specVersion) this.idle.push(task)
     } else if (this.failed.has(slot.number) || this.#hasRepeated(place)) return
     else if (task === undefined) this.isMoving = true
-    else if (this.#isOverdue(task)) return
-    else if (!this.#isUnplaced(task) || this.#waitsForStop(place, task)) this.isMoving = true
+    else if (this.isOverdue(task)) return
+    else if (isServing(task) && isUnready(task)) this.unready ??= task
+    else if (!this.isUnplaced(task) || this.#waitsForStop(place, task)) this.isMoving = true
     else if (transferHolding(this.#course.view, task) !== undefined) this.isMoving = true
     else if (this.#wasUnplacedAnyway(place)) return
     this.down++
@@ -171,7 +182,7 @@ export class Tally implements Counts {
     return last !== undefined && isTerminal(last.observed) && last.observedAtMs < this.#rollout.startedAtMs
   }
 
-  #isUnplaced(task: Task): boolean {
+  isUnplaced(task: Task): boolean {
     return task.node === undefined && !this.waitsUntil(task.createdAtMs + placementMs)
   }
 
@@ -182,7 +193,10 @@ export class Tally implements Counts {
     return this.waitsUntil(startsAtMs(view, others, undefined, others.some(isMeantToRun) ? nowMs : task.createdAtMs))
   }
 
-  #isOverdue(task: Task): boolean {
+  /** Notes the failure of a task that has missed its deadline, or else the deadline. */
+  isOverdue(task: Task): boolean {
+    // The move of an old task says nothing about the canary.
+    if (task.specVersion < (this.#course.canary?.fromVersion ?? 0)) return false
     if (task.observed === 'preparing' && waitsForData(task.message)) {
       this.waitingForData ??= task
       this.isMoving = true

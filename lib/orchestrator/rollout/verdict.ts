@@ -1,7 +1,8 @@
 /** Decides whether a rollout goes on, completes, pauses or rolls back, and keeps its record up to date. Pure. */
 import { SkeinError } from '../../base/errors.js'
+import { isUnready } from '../../model/health.js'
 import { lastGood, type Rollout, type RolloutStep, untriedReason } from '../../model/rollout.js'
-import { taskId } from '../../model/task.js'
+import { type Task, taskId } from '../../model/task.js'
 import { dataWords } from '../../model/volume.js'
 import { obstacleFor, summaryOf } from '../../scheduler/index.js'
 import type { Op } from '../../store/command.js'
@@ -9,6 +10,7 @@ import { homesOfTask } from '../../store/nouns/volume/queries.js'
 import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
+import type { CanaryVerdict } from './canary-verdict.js'
 import type { Course } from './course.js'
 import type { Moves } from './exchange.js'
 import { type Failure, nameOf } from './failure.js'
@@ -24,7 +26,7 @@ export interface RolloutVerdict extends PlanStep {
 
 export const noVerdict: RolloutVerdict = { ops: [], wakeAtMs: undefined, isHalted: false }
 
-export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: Silence): RolloutVerdict {
+export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: Silence, canary?: CanaryVerdict): RolloutVerdict {
   const { view, service, spec, policy, gate, nowMs } = course
   const { rollout } = service
   if (rollout === undefined) return noVerdict
@@ -34,7 +36,7 @@ export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: S
   const [failure] = failures.values()
   if (gate.state === 'failed') return halt(course, step, gate)
   if (failure !== undefined && hasTooManyFailures(policy, failed.size, total)) return halt(course, step, failure)
-  if (gate.state === 'open' && tally.open === 0) {
+  if (gate.state === 'open' && tally.open === 0 && canary === undefined) {
     const proof = restoresGood(course, rollout) ? 'confirmed' : proofOf(course, tally, silence)
     if (proof === 'confirmed') {
       const reason = failed.size === 0 ? '' : `the version failed in ${failed.size} of ${total} slots, which the policy allows`
@@ -48,6 +50,8 @@ export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: S
   if (isIdle(view, service.id, spec)) return record(course, rollout, { ...step, reason: untriedReason })
   if (![...view.nodes()].some(({ state }) => state === 'ready'))
     return record(course, rollout, { ...step, reason: 'no node is ready' })
+  if (canary !== undefined && gate.state === 'open')
+    return followCanary(course, rollout, { ...step, ...(deadlineAtMs !== undefined && { deadlineAtMs }) }, tally, canary)
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
   if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(course, tally)) || hasMoves) {
     const { waitingForData: task } = tally
@@ -56,10 +60,40 @@ export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: S
   }
   if (gate.state === 'open' && policy.order === 'start-first' && tally.open > 0 && tally.open <= tally.failedAgain.size)
     return pause(course, step, leftBehind(course, tally.open))
-  const reason = gate.state === 'wait' ? gate.reason : obstacleOf(course, tally)
+  return stuck(
+    course,
+    rollout,
+    step,
+    gate.state === 'wait' ? gate : (unreadyIn(course, tally.unready) ?? { reason: obstacleOf(course, tally) }),
+  )
+}
+
+function followCanary(course: Course, rollout: Rollout, step: RolloutStep, tally: Tally, verdict: CanaryVerdict): RolloutVerdict {
+  if (verdict.type === 'failed') return halt(course, step, verdict.failure)
+  if (verdict.type === 'waits') return record(course, rollout, { ...step, reason: verdict.reason })
+  if (verdict.type === 'stuck')
+    return stuck(
+      course,
+      rollout,
+      step,
+      unreadyIn(course, verdict.task) ?? { reason: `a canary cannot start: ${obstacleOf(course, tally)}` },
+    )
+  const { type: stage, ...facts } = verdict
+  const advance: Op = { op: 'rollout.canary', id: course.service.id, specVersion: rollout.specVersion, stage, ...facts }
+  return { ...noVerdict, ops: [...record(course, rollout, step).ops, advance] }
+}
+
+function unreadyIn(course: Course, task: Task | undefined): Failure | undefined {
+  return task && isUnready(task) ? { task, reason: `${nameOf(course, task)} is ${task.message}` } : undefined
+}
+
+/** Lets the deadline run, and fails the rollout at its end. */
+function stuck(course: Course, rollout: Rollout, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {
+  const { policy, nowMs } = course
   const stuckSinceMs = rollout.stuckSinceMs ?? nowMs
   const endMs = stuckSinceMs + policy.progressDeadlineMs
-  if (nowMs >= endMs) return halt(course, step, { reason: `no progress for ${policy.progressDeadlineMs / 1000} s: ${reason}` })
+  if (nowMs >= endMs)
+    return halt(course, step, { task, reason: `no progress for ${policy.progressDeadlineMs / 1000} s: ${reason}` })
   return record(course, rollout, { ...step, reason, stuckSinceMs, deadlineAtMs: endMs })
 }
 

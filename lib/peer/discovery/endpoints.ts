@@ -7,6 +7,7 @@ import type { HostPort } from '../../base/host-port.js'
 import { sharedOptions } from '../../contract/call-options.js'
 import type { Endpoint, EndpointChange, EndpointFilter, Endpoints, FetchDispatcher } from '../../contract/networks.js'
 import { byServiceAndSlot, type Catalog, differences, endpointKey, endpointsOf, type HeldRow } from '../../discovery/index.js'
+import type { CatalogTask } from '../../model/catalog.js'
 import { refuseUnknown } from '../../model/options.js'
 import { Announcements } from './announcements.js'
 import type { NetworkGossip, RowRef } from './network-gossip.js'
@@ -98,6 +99,16 @@ export class PeerEndpoints implements Endpoints {
       changed = 'all'
       wake()
     })
+    // Only the catalog says when a canary without a share is withheld, and when it is promoted.
+    const uncatalog = this.catalog?.observe(({ tasks }) => {
+      const isOutdated = ({ node, id, isWithheld = false }: CatalogTask): boolean => {
+        const was = told.get(endpointKey(node, id))
+        return was?.state === 'ready' && !was.failing && was.eligible === isWithheld
+      }
+      if (!tasks.some(isOutdated)) return
+      changed = 'all'
+      wake()
+    })
     over.addEventListener('abort', wake, { once: true })
     try {
       while (!over.aborted) {
@@ -112,6 +123,7 @@ export class PeerEndpoints implements Endpoints {
       over.removeEventListener('abort', wake)
       unobserve()
       unannounce()
+      uncatalog?.()
     }
   }
 

@@ -1,7 +1,9 @@
 /** Derives from the local tasks which networks this node belongs to and which endpoint rows it publishes. */
+
 import type { TaskWitness } from '../../agent/index.js'
 import { type EndpointRow, endpointRowOf, hostOf } from '../../contract/peers/endpoint-rows.js'
 import type { AssignedTask, TaskReport } from '../../contract/peers/session.js'
+import { isUnready } from '../../model/health.js'
 import type { NetworkRef } from '../../model/network.js'
 import { isTerminal } from '../../model/task.js'
 
@@ -49,6 +51,11 @@ export class OwnEndpoints implements TaskWitness {
     }
     const row = endpointRowOf(task, report, this.#address)
     if (row !== undefined) this.#say(task.id, row)
+    else if (isUnready(report)) {
+      // The row may also be from before a restart of the peer.
+      this.#rows.delete(task.id)
+      for (const network of networks) this.#sink.delete(network, task.id)
+    }
   }
 
   /** Republishes all rows with this peer's new address. */

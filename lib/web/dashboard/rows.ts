@@ -39,7 +39,7 @@ export function serviceRow(service: Service): ServiceRow {
     labels: labelTexts(spec.labels),
     version: service.specVersion,
     desired,
-    reached: service.job?.completed ?? service.running,
+    reached: service.job?.completed ?? service.ready ?? service.running,
     reserve: { cpus, memoryBytes },
     rollout: isUnderWay(rollout) || rollout?.phase === 'paused' ? rollout : undefined,
     ...serviceCondition(service),
@@ -48,15 +48,18 @@ export function serviceRow(service: Service): ServiceRow {
 
 const jobTones = { scheduled: 'off', running: 'busy', succeeded: 'ok', failed: 'bad' } as const
 
-function serviceCondition({ job, gate, rollout, running, desired, why = '' }: Service): Condition {
+function serviceCondition({ job, gate, rollout, running, ready = running, desired, why = '' }: Service): Condition {
   if (gate !== undefined) return { state: gate.state, tone: gate.state === 'waiting' ? 'busy' : 'bad', why }
   if (job !== undefined) return { state: job.state, tone: jobTones[job.state], why }
   if (rollout !== undefined) {
     const { phase, reason, rollback, isDismissed } = rollout
+    if (phase === 'updating' && (rollout.canary?.state ?? 'promoted') !== 'promoted')
+      return { state: 'canary', tone: 'busy', why: reason }
     const isShown = phase === 'rolled-back' ? rollback?.isAutomatic && !isDismissed : phase !== 'completed' && phase !== 'pending'
     if (isShown) return { state: phase.replace('-', ' '), tone: phase === 'updating' ? 'busy' : 'warn', why: reason }
   }
   if (desired === 0) return { state: 'stopped', tone: 'off', why }
+  if (ready < running) return { state: 'not ready', tone: ready === 0 ? 'bad' : 'warn', why }
   if (running >= desired) return { state: 'running', tone: 'ok', why }
   return running === 0 ? { state: 'not running', tone: 'bad', why } : { state: 'partial', tone: 'warn', why }
 }
@@ -83,6 +86,7 @@ function taskCondition(task: Task, earlier: Task | undefined, wallMs: number): C
   if (hasFailed(task)) return { state, tone: 'bad', why: task.exhausted ? `${why}; no further attempt follows` : why }
   if (desired === 'shutdown' || desired === 'remove') return { state: task.away ? 'lost' : 'stopping', tone: 'off', why: '' }
   if (task.away) return { state: 'unreachable', tone: 'warn', why: 'the node is down' }
+  if (state === 'running' && task.ready === false) return { state: 'not ready', tone: 'warn', why }
   if (state === 'pending' && why !== waitingMessage) return { state, tone: 'warn', why }
   // A task in a crash loop runs for moments. It must not look healthy during those moments.
   const isSettled = state === 'running' && wallMs - task.updatedAt.getTime() >= settledMs

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
+import { defaultOrder } from '../../../lib/model/update-order.js'
 import {
-  defaultOrder,
   hasTooManyFailures,
   movesAllowed,
   policyOf,

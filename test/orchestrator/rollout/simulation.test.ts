@@ -1,10 +1,12 @@
 /** Random policies, deploys, drains and failures on a simulated cluster. SKEIN_RUNS sets the number of stories. */
+
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { presentService } from '../../../lib/manager/control/present.js'
+import { type CanaryPolicy, canaryCountOf, openCanaryOf, periodOf } from '../../../lib/model/canary.js'
 import { defaultMonitorMs, isUnderWay } from '../../../lib/model/rollout.js'
 import type { Service } from '../../../lib/model/service.js'
 import type { Task } from '../../../lib/model/task.js'
@@ -16,18 +18,21 @@ import {
   planEnforcement,
   planReaping,
   planServices,
+  promotionOps,
+  requestedAbort,
   runPlanner,
+  type Traffic,
 } from '../../../lib/orchestrator/index.js'
 import { wholeLayoutOf } from '../../../lib/orchestrator/layout.js'
 import { planService } from '../../../lib/orchestrator/replicated.js'
-import { isServing, nodeIsGone } from '../../../lib/orchestrator/task-facts.js'
+import { isMeantToRun, isServing, nodeIsGone } from '../../../lib/orchestrator/task-facts.js'
 import { planPlacement } from '../../../lib/scheduler/index.js'
 import type { Op } from '../../../lib/store/command.js'
 import { brokenInvariants } from '../../../lib/store/index.js'
 import { type Loss, Managers } from './managers.js'
 import { nextReport, restoreOps, stopOps, World } from './world.js'
 
-const stories = fc.record({
+const plain = {
   replicas: fc.integer({ min: 2, max: 7 }),
   spare: fc.integer({ min: 1, max: 7 }),
   isGlobal: fc.constantFrom(false, false, false, true),
@@ -70,8 +75,36 @@ const stories = fc.record({
     { minLength: 3, maxLength: 10 },
   ),
   seed: fc.nat(),
+}
+const stories = fc.record(plain)
+
+/** The version `faulty` runs well, and fails a third of its requests. */
+const canaryStories = fc.record({
+  ...plain,
+  cpus: fc.constantFrom(0.1, 0.1, 0.1, 4),
+  canary: fc.record(
+    {
+      replicas: fc.constantFrom<number | 'all'>(1, 2, 'all'),
+      percent: fc.constantFrom(10, 50),
+      promote: fc.constantFrom<number | 'manual'>('manual', 0, 20_000),
+    },
+    { requiredKeys: [], noNullPrototype: true },
+  ),
+  events: fc.array(
+    fc.oneof(
+      plain.events.map(([first]) => first as NonNullable<typeof first>),
+      fc.record({
+        afterMs: fc.constantFrom(150, 1_000, 5_250, 12_000, 70_000),
+        act: fc.constantFrom('deploy', 'deploy', 'deploy', 'promote', 'abort'),
+        command: fc.constantFrom('v2', 'v3', 'faulty', 'unready', 'wavers'),
+        which: fc.nat(2),
+      }),
+    ),
+    { minLength: 3, maxLength: 10 },
+  ),
 })
-type Story = typeof stories extends fc.Arbitrary<infer Value> ? Value : never
+type ValueOf<Drawn> = Drawn extends fc.Arbitrary<infer Value> ? Value : never
+type Story = (ValueOf<typeof stories> | ValueOf<typeof canaryStories>) & { readonly canary?: CanaryPolicy }
 
 const placing: Planner = (view, nowMs) => [{ ops: planPlacement(view, nowMs).ops, wakeAtMs: undefined }]
 
@@ -87,7 +120,7 @@ class Simulation {
   readonly #ranMs = new Map<string, number>()
 
   constructor(story: Story, loss: () => Loss) {
-    const { replicas, spare, isGlobal, cpus, update } = story
+    const { replicas, spare, isGlobal, cpus, update, canary } = story
     this.#story = story
     this.#loss = loss
     this.#minRunning = Math.max(0, (isGlobal ? 3 : replicas) - spare)
@@ -95,7 +128,8 @@ class Simulation {
       {
         mode: isGlobal ? 'global' : { replicas },
         task: { resources: { reserve: { cpus } } },
-        update,
+        update: { ...update, ...(canary && { canary }) },
+        ...(canary && { routes: [{ host: 'web.test' }] }),
         rollback: { ...update, onFailure: 'pause' },
         availability: { minRunning: this.#minRunning },
       },
@@ -130,6 +164,8 @@ class Simulation {
     this.#run(61_000)
     for (let minutes = 0; isUnderWay(presentService(this.managers.tables, this.service).rollout); minutes++) {
       assert(minutes < 30, 'every rollout ends')
+      if (presentService(this.managers.tables, this.service).rollout?.canary?.state === 'waiting')
+        this.#insist(promotionOps(this.service))
       this.#run(60_000)
     }
     const { tables } = this.managers
@@ -158,6 +194,10 @@ class Simulation {
           act === 'label' || this.#story.isGlobal ? { ...spec, labels: { at: String(this.#changes++) } } : { ...spec, mode }
         return isDeepStrictEqual(next, spec) ? [] : [{ op: 'service.update', id, spec: next }, ...newDeploy(tables, id, next)]
       }
+      case 'promote':
+        return openCanaryOf(this.service) === undefined ? [] : promotionOps(this.service)
+      case 'abort':
+        return openCanaryOf(this.service) === undefined ? [] : [requestedAbort(tables, this.service)]
       case 'stop':
         return stopOps(tables, node.id)
       case 'stop all':
@@ -228,7 +268,7 @@ class Simulation {
       if (nextMs > endMs) return
       const updates = reports
         .filter(({ atMs }) => atMs <= this.#nowMs)
-        .map(({ task, state }) => ({ task, state, message: state }))
+        .map(({ task, state, message = state }) => ({ task, state, message }))
       if (updates.length > 0) this.#insist([{ op: 'tasks.observe', updates }])
     }
   }
@@ -249,27 +289,70 @@ class Simulation {
       assert.deepEqual(this.#servicePlan(), this.#servicePlan(wholeLayoutOf), 'counting slots equals reading them')
     const [was, tasks] = [this.service, this.#tasks]
     this.#noteRunning()
-    const plan = runPlanner(planner, this.managers.tables, this.#nowMs)
+    const counting: Planner = (view, nowMs) => planServices(view, nowMs, undefined, () => this.#traffic)
+    const plan = runPlanner(planner === planServices ? counting : planner, this.managers.tables, this.#nowMs)
     if (plan.ops.length === 0) return plan
     if (!this.managers.submit(plan.ops, this.#nowMs, this.#loss())) return this.#carryOut(planner)
     if (planner !== planServices) return plan
     this.#checkBudget(tasks)
-    this.#checkSurge(tasks)
+    if (was.rollout?.canary === undefined) this.#checkSurge(tasks)
+    else this.#checkCanary(was, tasks)
     this.#checkRecord(was, plan.ops)
     this.#checkClaims(was)
     return plan
   }
 
   #servicePlan(readLayout?: typeof wholeLayoutOf): readonly Op[] {
-    return [...planService(this.managers.tables, this.service, this.#nowMs, () => 0, readLayout)].flatMap(({ ops }) => ops)
+    return [...planService(this.managers.tables, this.service, this.#nowMs, () => 0, readLayout, this.#traffic)].flatMap(
+      ({ ops }) => ops,
+    )
+  }
+
+  get #traffic(): Traffic {
+    const isFaulty = this.#commandOf(this.service.specVersion) === 'faulty' && openCanaryOf(this.service)?.stage === 'watching'
+    const [canary, old] = [
+      { requests: 90, errors: isFaulty ? 30 : 0 },
+      { requests: 900, errors: 1 },
+    ]
+    return { period: periodOf(this.service), askedAtMs: this.#nowMs, canary, old }
+  }
+
+  #checkCanary(was: Service, before: readonly Task[]): void {
+    const { tables } = this.managers
+    const canary = openCanaryOf(was)
+    if (canary === undefined) return
+    const { specVersion, rollout } = this.service
+    if (rollout?.canary?.stage === 'promoted') {
+      assert.notEqual(canary.promote, 'manual', 'only an operator promotes a manual canary')
+      assert(!/faulty|hangs|unready|wavers|^(crashes|missing)$/.test(this.#commandOf(specVersion)), 'no bad version is promoted')
+    }
+    const slotsOf = (tasks: readonly Task[]): number =>
+      new Set(tasks.filter((task) => task.specVersion >= canary.fromVersion && isMeantToRun(task)).map(({ slot }) => slot)).size
+    const most = canaryCountOf(canary, this.#story.isGlobal ? 3 : (was.spec.mode?.replicas ?? 0))
+    if (!this.#story.isGlobal || this.#story.update.order === 'start-first')
+      assert(slotsOf(this.#tasks) <= Math.max(most, slotsOf(before)), 'no more slots try the version than the canary allows')
+    if (this.#story.update.order === 'stop-first' || [...tables.nodes()].some(({ drain }) => drain !== undefined)) return
+    const serving = new Set(
+      this.#tasks.filter((task) => isServing(task) && task.specVersion < canary.fromVersion).map(({ slot }) => slot),
+    )
+    for (const task of before.filter((each) => isServing(each) && each.specVersion < canary.fromVersion))
+      assert(
+        serving.has(task.slot) || tables.task(task.handle)?.desired === 'remove',
+        'no old task gives way to a canary beside it',
+      )
   }
 
   #checkBudget(before: readonly Task[]): void {
     const { tables } = this.managers
     const serving = new Set(this.#tasks.filter(isServing).map(({ slot }) => slot))
     // Scaling down, and the end of a drain's time, stop tasks whatever the budget.
-    const isChosen = ({ handle, node = '' }: Task): boolean =>
-      tables.task(handle)?.desired === 'shutdown' && !tables.node(node)?.drain?.isExpired
+    const isChosen = ({ handle, node = '', specVersion }: Task): boolean =>
+      !(
+        this.#story.update.order === 'start-first' &&
+        specVersion >= (openCanaryOf(this.service)?.fromVersion ?? Number.POSITIVE_INFINITY)
+      ) &&
+      tables.task(handle)?.desired === 'shutdown' &&
+      !tables.node(node)?.drain?.isExpired
     if (before.some((task) => isServing(task) && !serving.has(task.slot) && isChosen(task)))
       assert(serving.size >= this.#minRunning, 'never fewer running than the budget allows')
   }
@@ -300,7 +383,8 @@ class Simulation {
       )
     // A new phase, a stopped task and the end of a drain each allow a next step.
     const opensNextStep =
-      rollout?.phase !== was.rollout?.phase || ops.some(({ op }) => op === 'tasks.desire' || op === 'node.drained')
+      rollout?.phase !== was.rollout?.phase ||
+      ops.some(({ op }) => op === 'tasks.desire' || op === 'node.drained' || op === 'rollout.canary')
     const again = this.#servicePlan()
     if (!opensNextStep) assert.deepEqual(again, [], 'planning twice plans nothing')
     for (const op of again) for (const done of ops) assert.notDeepEqual(op, done, 'no step is repeated')
@@ -324,15 +408,27 @@ t.test(
   },
 )
 
+t.test(
+  'a canary keeps to its slots, is promoted only if it is good, and ends whatever happens',
+  { timeout: 600_000 },
+  async (t) => {
+    fc.assert(
+      fc.property(canaryStories, (story) => void new Simulation(story, () => 'never').play()),
+      runs(25),
+    )
+    t.pass()
+  },
+)
+
 t.test('leader changes at any moment neither reset nor repeat a step', { timeout: 600_000 }, async (t) => {
   // Elections add log entries, so the versions of the records differ.
   const outcomeOf = ({ managers }: Simulation) =>
     managers.replicas.map((tables) => [...tables.services(), ...tables.tasks()].map((record) => ({ ...record, version: 0 })))
-  const property = fc.property(stories, (story) => {
+  const property = fc.property(fc.oneof(stories, canaryStories), (story) => {
     const random = seededRandom(story.seed)
     const loss = (): Loss => (['unsent', 'uncommitted'] as const)[Math.floor(random() * 12)] ?? 'never'
     assert.deepEqual(outcomeOf(new Simulation(story, loss).play()), outcomeOf(new Simulation(story, () => 'never').play()))
   })
-  fc.assert(property, runs(12))
+  fc.assert(property, runs(16))
   t.pass()
 })

@@ -1,5 +1,7 @@
 /** Tables, by default at level 3, with simulated workers and time. The first word of a task's command decides how the task behaves. */
+
 import assert from 'node:assert/strict'
+import { isUnready, unreadyWords } from '../../../lib/model/health.js'
 import { type Node, stoppedNodeMessage } from '../../../lib/model/node.js'
 import type { Rollout } from '../../../lib/model/rollout.js'
 import type { Service } from '../../../lib/model/service.js'
@@ -14,11 +16,13 @@ import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../benc
 export interface Report {
   readonly state: TaskState
   readonly atMs: number
+  readonly message?: string
 }
 
 /**
  * The next report of a task. `hangs` never gets healthy, `crashes` fails after 3 s, `exits` completes after 1 s, `missing` is
- * rejected, and `pulls` prepares for 5 minutes. Further words limit that to the named nodes or slots.
+ * rejected, and `pulls` prepares for 5 minutes. `unready` never gets ready, and `wavers` is ready for 1 s only.
+ * Further words limit that to the named nodes or slots.
  */
 export function nextReport(view: View, task: Task): Report | undefined {
   const node = view.node(task.node ?? '')
@@ -29,6 +33,10 @@ export function nextReport(view: View, task: Task): Report | undefined {
   if (!isMeantToRun(task)) return { state: 'shutdown', atMs: (task.stopAtMs ?? 0) + 100 }
   if (task.observed === 'assigned') return after(kind === 'pulls' ? 300_000 : 100, kind === 'missing' ? 'rejected' : 'ready')
   if (task.observed === 'ready') return task.desired === 'running' ? after(0, 'starting') : undefined
+  const unready = (ms: number): Report | undefined =>
+    isUnready(task) ? undefined : { ...after(ms, task.observed), message: `${unreadyWords}no database` }
+  if (kind === 'unready') return unready(100)
+  if (kind === 'wavers' && task.observed === 'running') return unready(1_000)
   if (task.observed === 'starting') return kind === 'hangs' ? undefined : after(100, 'running')
   if (kind === 'exits') return after(1_000, 'complete')
   return kind === 'crashes' ? after(3_000, 'failed') : undefined
@@ -138,7 +146,7 @@ export class World extends BenchCluster {
       this.mostStarted = Math.max(this.mostStarted, tasks.filter(({ observed }) => /starting|running/.test(observed)).length)
       const reports = [...this.tables.tasks()].flatMap((task) => {
         const report = nextReport(this.tables, task)
-        return report === undefined ? [] : [{ ...report, task: task.handle, message: `now ${report.state}` }]
+        return report === undefined ? [] : [{ message: `now ${report.state}`, ...report, task: task.handle }]
       })
       const nextMs = Math.min(this.wakeAtMs() ?? Number.POSITIVE_INFINITY, ...reports.map(({ atMs }) => atMs))
       this.nowMs = Math.max(this.nowMs, Math.min(nextMs, endMs))

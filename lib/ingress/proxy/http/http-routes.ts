@@ -164,8 +164,9 @@ export class HttpRoutes implements ProxyPart {
   }
 
   /** Called once for every request, at its end. */
-  readonly #ended = ({ status }: Outcome): void => {
+  readonly #ended = ({ status, task }: Outcome): void => {
     if (status === 499) this.#context.counters.add('abandoned_requests')
+    else if (task !== undefined) this.#context.dialer.canaries.answered(task, status)
   }
 
   /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */

@@ -22,6 +22,8 @@ export async function answerLeader(context: ProxyContext, http: HttpRoutes, requ
       return await checkListener(context, http, { type: 'listener', scheme: 'http', port: http.ports.http })
     case 'listener':
       return await checkListener(context, http, request)
+    case 'canaries':
+      return { canaries: context.dialer.canaries.reports() }
     case 'probe':
       return await probe(context, request)
   }

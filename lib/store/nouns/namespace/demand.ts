@@ -1,5 +1,6 @@
 /** What the services of a namespace ask for. A rollout's surge and the tasks that are stopping do not count. Pure. */
 
+import { canaryCountOf } from '../../../model/canary.js'
 import { meetsConstraints } from '../../../model/constraints.js'
 import type { NamespaceSettings } from '../../../model/namespace-settings.js'
 import { preDeployLabels } from '../../../model/one-off.js'
@@ -7,6 +8,7 @@ import { noResources } from '../../../model/resources.js'
 import { hasEnded, lastGood } from '../../../model/rollout.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../model/service.js'
 import { resourcesIn } from '../../../model/task-defaults.js'
+import { updateOrderOf } from '../../../model/update-order.js'
 import type { View } from '../../view.js'
 import { sharesOf } from '../task/census.js'
 
@@ -59,7 +61,11 @@ function currentOf(view: View, { id, specVersion }: Service): ResolvedServiceSpe
 export function demandOf(view: View, settings: NamespaceSettings, spec: ServiceSpec, resolved: ResolvedServiceSpec): Demand {
   // The job of a pre-deploy command counts with its service, so that the leader can always create it.
   if (preDeployLabels.service in resolved.labels) return nothing
-  const [slots, extra] = [tasksAtOnce(view, resolved), spec.preDeploy === undefined ? 0 : 1]
+  const replicas = tasksAtOnce(view, resolved)
+  const { canary } = spec.update ?? {}
+  // Unlike a rollout's surge, canaries may run beside the old tasks for any time.
+  const canaries = canary && updateOrderOf(spec, resolved) === 'start-first' ? canaryCountOf(canary, replicas) : 0
+  const [slots, extra] = [replicas + canaries, spec.preDeploy === undefined ? 0 : 1]
   const own = resourcesIn(settings, resolved.task)
   const job = resourcesIn(settings, { reserve: noResources, limit: resolved.task.limit })
   const total = (side: 'reserve' | 'limit', resource: 'cpuNanos' | 'memoryBytes'): number =>

@@ -25,6 +25,10 @@ export function describeService(was: Service | undefined, now: Service | undefin
   const { rollout } = now
   if (rollout !== undefined && (rollout.phase !== was.rollout?.phase || rollout.specVersion !== was.rollout.specVersion))
     note('rollout', rollout.phase, name, rolloutDetail(rollout))
+  if (rollout?.canary === undefined || rollout.canary.stage === was.rollout?.canary?.stage) return
+  const { stage, reason } = rollout.canary
+  if (stage === 'watching') note('rollout', 'canary', name, `version ${rollout.specVersion}: the canaries are ready`)
+  if (stage === 'promoted') note('rollout', 'promoted', name, `version ${rollout.specVersion}: ${reason}`)
 }
 
 function describeRuns(was: Service, { spec: { name }, runs = [], skipped }: Service, note: Note): void {

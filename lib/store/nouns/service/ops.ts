@@ -217,7 +217,7 @@ function replaceSpec(
     updatedAtMs: draft.atMs,
     version: draft.version,
   }
-  draft.write({ kind: 'service', key: id, record: withRollout(draft, was, record, rollback) })
+  draft.write({ kind: 'service', key: id, record: withRollout(draft, was, record, rollback, resolved) })
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
   forgetSpecsOf(draft, was)
 }

@@ -1,6 +1,7 @@
 /** The operations on rollouts, and the earlier versions that a service keeps. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
+import { type CanaryRecord, openCanaryOf } from '../../../model/canary.js'
 import { ensuredAfterRollback } from '../../../model/ensure.js'
 import { levelOf } from '../../../model/level.js'
 import {
@@ -13,7 +14,8 @@ import {
   rolloutPhases,
 } from '../../../model/rollout.js'
 import { hasRollouts } from '../../../model/rollout-policy.js'
-import type { Service } from '../../../model/service.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import { haveSameProgram } from '../../../model/spec-change.js'
 import { array, natural, number, object, oneOf, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -53,6 +55,29 @@ export const rolloutOps = {
       failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
     })
   }),
+  /** Advances a canary. Skips a canary that was promoted or superseded meanwhile. */
+  'rollout.canary': operation(
+    {
+      level: 5,
+      fields: {
+        id: string,
+        specVersion: natural,
+        stage: oneOf('watching', 'promoted'),
+        sinceMs: optional(number),
+        reason: optional(string),
+      },
+    },
+    (draft, { id, specVersion, stage, sinceMs, reason }) => {
+      const service = draft.tables.service(id)
+      if (service?.rollout?.specVersion !== specVersion || service.rollout.canary === undefined || !openCanaryOf(service)) return
+      const canary = { ...service.rollout.canary, stage, ...(sinceMs !== undefined && { sinceMs }), ...(reason && { reason }) }
+      writeRollout(draft, service, {
+        ...withoutDeadline(service.rollout),
+        canary,
+        ...(isUnderWay(service.rollout) && { reason: '' }),
+      })
+    },
+  ),
   /** Pausing a paused rollout and resuming a running rollout change nothing. */
   'rollout.steer': operation(
     { level: 3, fields: { id: string, action: oneOf('pause', 'resume', 'dismiss') } },
@@ -81,12 +106,21 @@ export const rolloutOps = {
 }
 
 /** Completes the record of a changed service. A new spec version begins a rollout, and the replaced version is kept. */
-export function withRollout(draft: Draft, was: Service, next: Service, cause?: RollbackCause): Service {
+export function withRollout(
+  draft: Draft,
+  was: Service,
+  next: Service,
+  cause?: RollbackCause,
+  resolved?: ResolvedServiceSpec,
+): Service {
   const { tables, atMs } = draft
   if (levelOf(tables.cluster) < 3 || !hasRollouts(next.spec)) return next
   const { specVersion } = next
   if (specVersion === was.specVersion)
-    return isDeepStrictEqual(was.spec.mode, next.spec.mode) ? next : { ...next, scaledVersion: specVersion }
+    return promotedIfDropped(
+      isDeepStrictEqual(was.spec.mode, next.spec.mode) ? next : { ...next, scaledVersion: specVersion },
+      was,
+    )
 
   const replaced = tables.spec(was.id, was.specVersion)
   draft.write({ kind: 'spec', key: specKey(was.id, was.specVersion), record: replaced && { ...replaced, source: was.spec } })
@@ -96,9 +130,31 @@ export function withRollout(draft: Draft, was: Service, next: Service, cause?: R
     { specVersion: was.specVersion, replacedAtMs: atMs, verdict, restartedVersion: was.restartedVersion ?? 0 },
   ])
   const counts = { done: 0, total: 0, failed: [], failedAgain: [] }
-  const rollout: Rollout = { specVersion, phase: 'updating', startedAtMs: atMs, phaseAtMs: atMs, ...counts, reason: '' }
+  const good = tables.spec(was.id, lastGood(kept)?.specVersion ?? 0)
+  const program = resolved ?? replaced
+  // A canary needs a good version to be compared with, and a restart or a return to that version needs none.
+  const isTried =
+    cause === undefined && next.spec.update?.canary !== undefined && good && program && !haveSameProgram(good, program)
+  const rollout: Rollout = {
+    ...{ specVersion, phase: 'updating', startedAtMs: atMs, phaseAtMs: atMs, ...counts, reason: '' },
+    ...canaryAfter(was, isTried ? specVersion : undefined),
+  }
   if (cause === undefined) return { ...next, kept, rollout }
   return { ...next, kept, ensured: ensuredAfterRollback(was, next.spec), ...rolledBack(was, rollout, cause) }
+}
+
+/** @param tried The new spec version, if it begins with a canary. */
+function canaryAfter(was: Service, tried: number | undefined): { readonly canary?: CanaryRecord } {
+  const fromVersion = openCanaryOf(was)?.fromVersion ?? tried
+  return fromVersion === undefined ? {} : { canary: { stage: tried === undefined ? 'aborted' : 'starting', fromVersion } }
+}
+
+/** Otherwise the canary would open again with the next `update.canary`, when its version may run in most slots. */
+function promotedIfDropped(next: Service, was: Service): Service {
+  const { rollout, spec } = next
+  if (rollout?.canary === undefined || spec.update?.canary !== undefined || openCanaryOf(was) === undefined) return next
+  const canary = { ...rollout.canary, stage: 'promoted', reason: 'promoted, because update.canary was removed' } as const
+  return { ...next, rollout: { ...rollout, canary } }
 }
 
 function rolledBack(was: Service, rollout: Rollout, { failedTask, ...cause }: RollbackCause): Partial<Service> {

@@ -1,4 +1,5 @@
 /** Judges a version of a service at the moment at which it is replaced. Only a good version is restored by default. Pure. */
+import { openCanaryOf } from '../../../model/canary.js'
 import { levelOf } from '../../../model/level.js'
 import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood } from '../../../model/rollout.js'
 import type { Service } from '../../../model/service.js'
@@ -13,6 +14,7 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
   if (levelOf(view.cluster) < 5) return verdictBelowLevel5(view, service)
   const { id, rollout } = service
   if (rollout !== undefined && rollout.failed.length > (hasEnded(rollout) ? rollout.done : 0)) return 'failed'
+  if (openCanaryOf(service) !== undefined) return 'unproven'
   if (isProven(service)) return 'good'
   const first = rollout?.specVersion ?? 0
   const census = view.census(id)

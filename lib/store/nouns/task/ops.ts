@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import type { TaskObservation } from '../../../model/command.js'
-import { changesHealth } from '../../../model/health.js'
+import { changesHealth, isUnready } from '../../../model/health.js'
 import { levelOf } from '../../../model/level.js'
 import { replicasMax } from '../../../model/mode.js'
 import { inNamespace } from '../../../model/namespace.js'
@@ -122,8 +122,10 @@ export const taskOps = {
         if (update.state === 'remove') throw badOption('state', 'remove can be desired, never observed', update.state)
         const task = draft.tables.task(update.task)
         if (task !== undefined && changesHealth({ state: task.observed, message: task.message }, update)) {
-          // `observedAtMs` stays the time since which the task runs.
-          draft.write({ kind: 'task', key: task.handle, record: { ...task, message: update.message, version: draft.version } })
+          // `observedAtMs` stays the time since which the task runs. The time to get ready begins when the task is healthy.
+          const observedAtMs = task.observed === 'starting' && !isUnready(task) ? draft.atMs : task.observedAtMs
+          const record = { ...task, message: update.message, observedAtMs, version: draft.version }
+          draft.write({ kind: 'task', key: task.handle, record })
         }
         if (task === undefined || !canAdvance(task.observed, update.state)) continue
         // A task without a node can only move to a terminal state.

@@ -1,0 +1,108 @@
+import type { Clock } from '../../base/clock.js'
+import { deferred } from '../../base/deferred.js'
+import { pause } from '../../base/pause.js'
+import { type CanaryReport, openCanaryOf, periodOf, type RequestCount } from '../../model/canary.js'
+import { isUnderWay } from '../../model/rollout.js'
+import type { Service } from '../../model/service.js'
+import type { Traffic } from '../../orchestrator/index.js'
+import type { Store } from '../../store/store.js'
+import type { Proxies } from '../http/proxies.js'
+import type { Keeper } from './leadership.js'
+
+interface CanaryWatchWorld {
+  readonly store: Pick<Store, 'view' | 'time' | 'onChange'>
+  readonly clock: Clock
+  readonly proxies: Pick<Proxies, 'askAll'>
+}
+
+interface Counted {
+  readonly traffic: Traffic
+  /** The last report of each proxy, also of those that have ended since. */
+  readonly reports: ReadonlyMap<string, CanaryReport>
+}
+
+/** A longer pause lets a bad canary fail more requests. Each round costs a call to every node, and a pass of the planners. */
+const roundMs = 1_000
+
+/** Collects the proxies' counts of requests while any service has a canary. The planner judges them. */
+export class CanaryWatch implements Keeper {
+  readonly name = 'canaries'
+  readonly #world: CanaryWatchWorld
+  readonly #stopping = new AbortController()
+  readonly #listeners = new Set<() => void>()
+  /** By service id. */
+  #counted = new Map<string, Counted>()
+  #woken = deferred()
+
+  constructor(world: CanaryWatchWorld) {
+    this.#world = world
+  }
+
+  start(): void {
+    const unlisten = this.#world.store.onChange((changes) => {
+      if (changes.some((change) => change.kind === 'service' && change.type === 'set' && isCounted(change.object)))
+        this.#woken.resolve()
+    })
+    void this.#run().finally(unlisten)
+  }
+
+  /** Does not wait for the answers of a round, which writes nothing. */
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    this.#woken.resolve()
+  }
+
+  readonly trafficOf = (service: string): Traffic | undefined => this.#counted.get(service)?.traffic
+
+  /** Calls the listener after each round. Returns a function that unsubscribes. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  async #run(): Promise<void> {
+    const { store, clock } = this.#world
+    const { signal } = this.#stopping
+    while (!signal.aborted) {
+      this.#woken = deferred()
+      const services = [...store.view().services()].filter(isCounted)
+      this.#counted = services.length === 0 ? new Map() : await this.#count(services)
+      if (services.length === 0) await this.#woken.promise
+      else {
+        for (const listener of this.#listeners) listener()
+        await pause(clock, roundMs, signal)
+      }
+    }
+  }
+
+  /** A node that does not answer keeps its last counts. */
+  async #count(services: readonly Service[]): Promise<Map<string, Counted>> {
+    const { store, proxies } = this.#world
+    const askedAtMs = store.time.now()
+    const answers = await proxies.askAll({ type: 'canaries' })
+    const counted = services.map((service): [string, Counted] => {
+      const [period, last] = [periodOf(service), this.#counted.get(service.id)]
+      const reports = new Map(last?.traffic.period === period ? last.reports : [])
+      for (const { node, canaries = [] } of answers) {
+        const report = canaries.find((each) => each.service === service.id && each.period === period)
+        if (report !== undefined) reports.set(`${node.id} ${report.counter}`, report)
+      }
+      const [canary, old] = [sumOf(reports.values(), 'canary'), sumOf(reports.values(), 'old')]
+      return [service.id, { reports, traffic: { period, askedAtMs, canary, old } }]
+    })
+    return new Map(counted)
+  }
+}
+
+function isCounted(service: Service): boolean {
+  return openCanaryOf(service) !== undefined && isUnderWay(service.rollout) && Boolean(service.spec.routes?.length)
+}
+
+function sumOf(reports: Iterable<CanaryReport>, version: 'canary' | 'old'): RequestCount {
+  const sum = { requests: 0, errors: 0 }
+  for (const report of reports) {
+    sum.requests += report[version].requests
+    sum.errors += report[version].errors
+  }
+  return sum
+}

@@ -1,0 +1,107 @@
+/** A canary is the first stage of a rollout: a few tasks of the new version get a share of the requests, and are judged by it. Pure. */
+
+export interface CanaryPolicy {
+  /** Tasks of the new version that run until the promotion, at most one for each slot. Default 1. */
+  readonly replicas?: number | 'all'
+  /** The new version's share of the requests, from 0 to 100. Needs a route. Default: the share that its tasks have by their number. */
+  readonly percent?: number
+  /** Milliseconds for which the canaries serve before the rollout goes on. Default 'manual': until `promoteRollout`. */
+  readonly promote?: 'manual' | number
+  /** The part of the canaries' requests that may end with a 5xx answer, from 0 to 1. Default 0.05. */
+  readonly maxErrorRate?: number
+}
+
+export const canaryDefaults = { replicas: 1, promote: 'manual', maxErrorRate: 0.05 } as const
+
+/** The canary's part of a rollout's record. The numbers stay in the spec, so that they can change without a new version. */
+export interface CanaryRecord {
+  /** `watching`: all canaries have run for `monitorMs`. `aborted`: this rollout replaces the canaries of the last rollout. */
+  readonly stage: 'starting' | 'watching' | 'promoted' | 'aborted'
+  /** Tasks from this spec version on are canaries. A deploy during a canary keeps the number. */
+  readonly fromVersion: number
+  /** Since when all canaries were ready. Set from `watching` on. */
+  readonly sinceMs?: number
+  /** Why the canary was promoted. */
+  readonly reason?: string
+}
+
+export type OpenCanary = CanaryRecord & CanaryPolicy & Required<Omit<CanaryPolicy, 'percent'>>
+
+interface WithCanary {
+  readonly spec: { readonly update?: { readonly canary?: CanaryPolicy } }
+  readonly rollout?: {
+    readonly specVersion: number
+    readonly phase: string
+    readonly phaseAtMs: number
+    readonly canary?: CanaryRecord
+  }
+}
+
+/** Undefined unless a canary holds the rollout back. */
+export function openCanaryOf({ spec, rollout }: WithCanary): OpenCanary | undefined {
+  const [policy, record] = [spec.update?.canary, rollout?.canary]
+  if (policy === undefined || (record?.stage !== 'starting' && record?.stage !== 'watching')) return undefined
+  return { ...canaryDefaults, ...policy, ...record }
+}
+
+/** When a timed canary is promoted. After a pause its time begins again. */
+export function promotionAtMs({ rollout }: WithCanary, { promote, sinceMs }: OpenCanary): number | undefined {
+  return promote === 'manual' || sinceMs === undefined ? undefined : Math.max(sinceMs, rollout?.phaseAtMs ?? 0) + promote
+}
+
+export function canaryCountOf({ replicas = canaryDefaults.replicas }: CanaryPolicy, slots: number): number {
+  return replicas === 'all' ? slots : Math.min(replicas, slots)
+}
+
+/** Names the period over which requests are counted. A further deploy begins a new period, and so does a resumed rollout. */
+export function periodOf({ rollout }: WithCanary): string {
+  return `${rollout?.specVersion}@${rollout?.phaseAtMs}`
+}
+
+export interface RequestCount {
+  readonly requests: number
+  /** Requests that ended with a 5xx answer. */
+  readonly errors: number
+}
+
+export interface VersionCounts {
+  readonly canary: RequestCount
+  readonly old: RequestCount
+}
+
+/** What one proxy has counted for one service since the period began. */
+export interface CanaryReport extends VersionCounts {
+  /** Service id. */
+  readonly service: string
+  readonly period: string
+  /** Tells these counts from those of an earlier proxy on the same node. */
+  readonly counter: string
+}
+
+/** With fewer requests, two unlucky answers would condemn a version. With more, a bad version fails more clients. */
+export const verdictRequestsLeast = 50
+
+/** Why the canary has failed. Undefined if it has not, or if the requests are too few to tell. */
+export function trafficFault({ canary, old }: VersionCounts, maxErrorRate: number): string | undefined {
+  if (canary.requests < verdictRequestsLeast || rateOf(canary) <= Math.max(maxErrorRate, rateOf(old))) return undefined
+  return `the canary failed ${countText(canary)}, above maxErrorRate ${percentText(maxErrorRate)}; the old version failed ${countText(old)}`
+}
+
+/** What the requests say of a canary that is promoted. */
+export function trafficText({ canary, old }: VersionCounts): string {
+  if (canary.requests < verdictRequestsLeast)
+    return `too few requests for a verdict: the canary got ${canary.requests} of the ${verdictRequestsLeast} needed, and failed ${canary.errors}`
+  return `the canary failed ${countText(canary)}; the old version failed ${countText(old)}`
+}
+
+function rateOf({ requests, errors }: RequestCount): number {
+  return requests === 0 ? 0 : errors / requests
+}
+
+function countText(count: RequestCount): string {
+  return `${count.errors} of ${count.requests} requests (${percentText(rateOf(count))})`
+}
+
+function percentText(rate: number): string {
+  return `${Number((rate * 100).toFixed(2))}%`
+}

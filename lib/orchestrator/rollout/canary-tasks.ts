@@ -1,0 +1,76 @@
+/** Chooses the slots of a canary, and keeps one task of the new version in each. Pure. */
+import { canaryCountOf, type OpenCanary } from '../../model/canary.js'
+import type { Task } from '../../model/task.js'
+import { inSteps, type PlanStep } from '../plan.js'
+import { ableTasks } from '../slots.js'
+import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
+import type { Place } from '../update.js'
+import { type Course, hasCanariesBeside, isStopped } from './course.js'
+import type { Moves } from './exchange.js'
+import { retryAtMs } from './failure.js'
+import type { Tally } from './tally.js'
+
+export interface Canaries {
+  /** The chosen slots, each with its canary if it has one. */
+  readonly slots: readonly { readonly place: Place; readonly task: Task | undefined }[]
+  readonly begun: Moves['begun']
+  readonly stopped: readonly Task[]
+  /** The canaries of slots that the service no longer has. */
+  readonly surplus: readonly Task[]
+}
+
+/** Adds the canaries' failures to the tally, and takes all other slots out of its `outdated`. @param places All slots. */
+export function* canariesOf(
+  course: Course,
+  canary: OpenCanary,
+  places: readonly Place[],
+  tally: Tally,
+): Generator<PlanStep, Canaries> {
+  const { view, service, freshness } = course
+  const bySlot = new Map<number, readonly Task[]>()
+  yield* inSteps(view.tasksOfService(service.id), (task) => {
+    if (task.specVersion >= canary.fromVersion && task.desired !== 'remove')
+      bySlot.set(task.slot, [...(bySlot.get(task.slot) ?? []), task])
+  })
+  const ownOf = ({ slot }: Place): readonly Task[] => bySlot.get(slot.number) ?? []
+  const isBeside = hasCanariesBeside(course)
+  const canStay = (task: Task): boolean => freshness.isCurrent(task) && !(isBeside && mustLeave(view, task))
+  const canaryIn = (place: Place): Task | undefined => {
+    const able = ableTasks(view, ownOf(place)).filter(canStay)
+    return able.find(isServing) ?? able.at(-1)
+  }
+  // With stop-first only a running task is replaced.
+  const rankOf = (place: Place): number =>
+    ownOf(place).some(isMeantToRun) ? 0 : isBeside || place.slot.tasks.some(isServing) ? 1 : 2
+  const chosen = places.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(course, canary, places.length))
+  const slots = chosen.map((place) => ({ place, task: canaryIn(place) }))
+  if (!isBeside) {
+    const numbers = new Set(chosen.map(({ slot }) => slot.number))
+    tally.outdated = tally.outdated.filter(({ task }) => numbers.has(task.slot) || task.specVersion >= canary.fromVersion)
+    return { slots, begun: [], stopped: [], surplus: [] }
+  }
+  for (const [number, tasks] of bySlot) tally.noteCrash({ number, tasks })
+  const kept = new Set(slots.flatMap(({ task }) => (task === undefined || tally.isOverdue(task) ? [] : [task])))
+  const present = new Set(places.map(({ slot }) => slot.number))
+  const others = [...bySlot.values()].flat().filter((task) => !kept.has(task))
+  const isDue = (place: Place): boolean => {
+    const [tasks, last] = [ownOf(place), ownOf(place).at(-1)]
+    const own = last && ({ slot: { ...place.slot, tasks }, occupancy: { state: 'filled', task: last } } as const)
+    return own === undefined || !tally.waitsUntil(retryAtMs(course, own, service.specVersion))
+  }
+  const empty = isStopped(course) ? [] : slots.filter(({ place, task }) => !(task && kept.has(task)) && isDue(place))
+  return {
+    slots,
+    begun: empty.map(({ place }) => ({ place, specVersion: service.specVersion })),
+    stopped: others.filter((task) => present.has(task.slot) && isMeantToRun(task)),
+    surplus: others.filter((task) => !present.has(task.slot)),
+  }
+}
+
+/** Canaries that replace old tasks leave one of them, unless a lone canary may take the requests. */
+function countOf(course: Course, canary: OpenCanary, total: number): number {
+  return canaryCountOf(
+    canary,
+    hasCanariesBeside(course) || (total === 1 && canary.percent !== 0) ? total : Math.max(0, total - 1),
+  )
+}

@@ -1,0 +1,192 @@
+import t from 'tap'
+import { seededRandom } from '../../../lib/base/random.js'
+import { Balancer, CanaryCounter, Catalog } from '../../../lib/discovery/index.js'
+import { CatalogSource } from '../../../lib/dispatcher/catalog-source.js'
+import { presentService } from '../../../lib/manager/control/present.js'
+import { type CanaryPolicy, periodOf, trafficFault } from '../../../lib/model/canary.js'
+import { emptyCatalog } from '../../../lib/model/catalog.js'
+import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
+import { taskId } from '../../../lib/model/task.js'
+import { planServices, promotionOps, requestedAbort, runPlanner } from '../../../lib/orchestrator/index.js'
+import { decide } from '../../../lib/store/nouns/service/decide.js'
+import { World } from './world.js'
+
+const routes = [{ host: 'web.test' }]
+
+function worldWith(canary: CanaryPolicy, { order = 'start-first', mode = { replicas: 3 } }: Options = {}): World {
+  return new World({ mode, routes, update: { order, canary } }, { level: 5 })
+}
+
+interface Options {
+  readonly order?: 'start-first' | 'stop-first'
+  readonly mode?: 'global' | { readonly replicas: number }
+}
+
+const versions = ({ serving }: World): string => serving.toSorted().join(' ')
+const stateOf = ({ tables, web }: World) => presentService(tables, web).rollout?.canary?.state
+
+function catalogOf({ tables }: World): Catalog {
+  const [source, catalog] = [new CatalogSource(), new Catalog()]
+  source.begin(tables)
+  catalog.apply(source.reader()() ?? emptyCatalog)
+  return catalog
+}
+
+/** By version, how many of 1,000 requests a proxy would send to it. */
+function sharesOf(world: World, balance?: 'source' | 'round-robin'): Record<string, number> {
+  const balancer = new Balancer(catalogOf(world), seededRandom(1))
+  const shares: Record<string, number> = {}
+  for (let at = 0; at < 1_000; at++) {
+    const task = world.tables.taskById(balancer.pick({ service: world.id, balance, source: `10.0.${at}` }, 0)?.id ?? '')
+    const version = (task && world.tables.spec(world.id, task.specVersion)?.task.command[0]) ?? 'nobody'
+    shares[version] = (shares[version] ?? 0) + 1
+  }
+  return shares
+}
+
+function judge(world: World, requests: number, errors: number, askedAtMs = world.nowMs): World {
+  const traffic = { period: periodOf(world.web), askedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
+  const { ops } = runPlanner((view, nowMs) => planServices(view, nowMs, undefined, () => traffic), world.tables, world.nowMs)
+  if (ops.length > 0) world.apply(...decide(world.tables, ops))
+  return world
+}
+
+t.test('a verdict needs 50 requests, and a rate above both the limit and the old version', async (t) => {
+  for (const [requests, errors, oldErrors, fails] of [
+    [49, 49, 0, false],
+    [50, 3, 0, true],
+    [100, 5, 0, false],
+    [100, 30, 30, false],
+    [100, 31, 30, true],
+  ] as const)
+    t.equal(trafficFault({ canary: { requests, errors }, old: { requests: 100, errors: oldErrors } }, 0.05) !== undefined, fails)
+})
+
+t.test('a manual canary gets its share for any time, and its promotion completes the rollout', async (t) => {
+  for (const [order, mode, during] of [
+    ['start-first', { replicas: 3 }, 'v1 v1 v1 v2'],
+    ['stop-first', { replicas: 3 }, 'v1 v1 v2'],
+    ['start-first', 'global', 'v1 v1 v1 v2'],
+    ['stop-first', 'global', 'v1 v1 v2'],
+  ] as const) {
+    const world = worldWith({ percent: 10 }, { order, mode })
+    t.equal(versions(world), 'v1 v1 v1', 'a first deploy has no canary')
+    t.same([versions(world.deploy('v2').run()), stateOf(world)], [during, 'waiting'])
+    t.same(sharesOf(world), { v1: 900, v2: 100 })
+    t.ok(Math.abs((sharesOf(world, 'source').v2 ?? 0) - 100) < 40)
+    world.apply(...promotionOps(world.web))
+    t.same([versions(world.run()), world.rollout.phase], ['v2 v2 v2', 'completed'])
+  }
+})
+
+t.test('blue/green gives the new version nothing, also when an old task crashes and after an abort', async (t) => {
+  const world = worldWith({ percent: 0, replicas: 'all' }).deploy('v2').run()
+  const updates = world.running(world.id).filter(({ specVersion }) => specVersion === 1)
+  world.apply({
+    op: 'tasks.observe',
+    updates: updates.map(({ handle }) => ({ task: handle, state: 'failed', message: 'killed' })),
+  })
+  t.same(sharesOf(world), { nobody: 1_000 })
+  t.same([versions(world.run()), sharesOf(world)], ['v1 v1 v1 v2 v2 v2', { v1: 1_000 }])
+  world.apply(...decide(world.tables, [requestedAbort(world.tables, world.web)]))
+  t.same(sharesOf(world), { v1: 1_000 })
+  t.same([versions(world.run()), world.rollout.phase], ['v1 v1 v1', 'rolled-back'])
+  t.throws(() => promotionOps(world.web), /no canary to promote: its update was rolled back \(aborted on request\)/)
+})
+
+t.test('failed requests roll a canary back, with the numbers', async (t) => {
+  const world = judge(worldWith({ percent: 10 }).deploy('v2').run(20_000), 60, 20).run()
+  const failure =
+    'the canary failed 20 of 60 requests (33.33%), above maxErrorRate 5%; the old version failed 5 of 500 requests (1%)'
+  t.has(world.rollout, { phase: 'rolled-back', rollback: { failure } })
+  t.equal(versions(world), 'v1 v1 v1')
+})
+
+t.test('a timed canary is promoted only on counts from after its time, and says if they are too few', async (t) => {
+  const world = worldWith({ promote: 30_000 }).deploy('v2').run(20_000)
+  const earlyMs = world.nowMs
+  t.equal(stateOf(judge(world, 10, 10)), 'watching')
+  t.equal(stateOf(judge(world.run(20_000), 10, 10, earlyMs)), 'watching')
+  t.equal(stateOf(judge(world, 10, 10)), 'promoted')
+  t.match(presentService(world.run().tables, world.web).rollout, {
+    phase: 'completed',
+    reason: /too few requests.* 10 of the 50/,
+  })
+})
+
+t.test('a second deploy, a scale and a drain keep the canary to its size', async (t) => {
+  for (const [order, old] of [
+    ['start-first', 'v1 v1 v1'],
+    ['stop-first', 'v1 v1'],
+  ] as const) {
+    const world = worldWith({ percent: 50 }, { order }).deploy('v2').run().deploy('v3')
+    t.same(sharesOf(world), { v1: 1_000 }, 'the superseded canary leaves the traffic at once')
+    t.equal(versions(world.run()), `${old} v3`)
+    t.equal(versions(world.deploy('v3', { mode: { replicas: 5 } }).run()), `${old} v1 v1 v3`)
+    const canary = world.running(world.id).find(({ specVersion }) => specVersion > 1)
+    world.drain(world.tables.node(canary?.node ?? '')?.name ?? '').run()
+    t.same([versions(world), stateOf(world)], [`${old} v1 v1 v3`, 'waiting'])
+    t.same(
+      [versions(world.deploy('v1').run()), world.rollout.phase],
+      ['v1 v1 v1', 'completed'],
+      'the good version needs no canary',
+    )
+  }
+})
+
+t.test(
+  'a version that crashes or is not ready fails in bounded time, with or without a canary, and the old tasks stay',
+  async (t) => {
+    for (const canary of [{ canary: { percent: 50 } }, {}])
+      for (const [command, reason] of [
+        ['crashes', /failed: now failed/],
+        ['unready', /web.1 on n. was not ready within 60 s \(update.progressDeadlineMs\): no database/],
+        ['wavers', /no progress for 60 s: web.1 on n. is not ready: no database/],
+      ] as const) {
+        const world = new World({ mode: { replicas: 3 }, routes, update: canary }, { level: 5 })
+        const before = world.running(world.id).map(taskId)
+        if (command !== 'crashes') t.same(sharesOf(world.deploy(command).run(10_000)), { v1: 1_000 })
+        t.match(world.deploy(command).run(70_000).rollout, { phase: 'rolled-back', rollback: { failure: reason } })
+        t.same(world.running(world.id).map(taskId), before)
+      }
+  },
+)
+
+t.test("a database's outage replaces no task, and holds up no rollback", async (t) => {
+  const world = new World({ mode: { replicas: 3 }, routes }, { level: 5 })
+  const tasks = world.running(world.id)
+  world.apply({
+    op: 'tasks.observe',
+    updates: tasks.map(({ handle }) => ({ task: handle, state: 'running', message: 'not ready: no database' })),
+  })
+  t.same(sharesOf(world.run()), { nobody: 1_000 })
+  t.equal(world.deploy('unready').run().rollout.phase, 'rolled-back')
+  t.same(world.running(world.id).map(taskId), tasks.map(taskId))
+})
+
+t.test('a proxy counts by version, and begins again with the next deploy', async (t) => {
+  const world = worldWith({}).deploy('v2').run()
+  const catalog = catalogOf(world)
+  const counter = new CanaryCounter(catalog, 'one')
+  for (const { id } of catalog.ready(world.id)) for (const status of [200, 404, 504]) counter.answered(id, status)
+  counter.refused(catalog.ready(world.id).find(({ canary }) => canary)?.id ?? '')
+  t.has(counter.reports(), [{ canary: { requests: 4, errors: 2 }, old: { requests: 9, errors: 3 } }])
+  catalog.apply(catalogOf(world.deploy('v3')).snapshot())
+  t.same(counter.reports(), [])
+})
+
+t.test('a canary or a ready check that cannot work is refused', async (t) => {
+  const task = { command: ['x'] }
+  for (const [spec, words] of [
+    [{ update: { canary: { percent: 10 } } }, /update.canary.percent.*has no route/],
+    [{ routes, update: { canary: { percent: 101 } } }, /from 0 to 100/],
+    [{ update: { canary: { promote: 'soon' } } }, /"manual" or milliseconds/],
+    [{ update: { canary: { replicas: 0 } } }, /update.canary.replicas/],
+    [{ rollback: { canary: {} } }, /rollback.canary/],
+    [{ routes, update: { order: 'stop-first', canary: { percent: 0 } } }, /no task would serve/],
+    [{ task: { ...task, ready: {} } }, /task.ready: expected one of command, http and tcp/],
+    [{ task: { ...task, ready: { tcp: {} } } }, /task.ready.tcp.port/],
+    [{ task: { ...task, ready: { command: ['x'] } }, mode: { job: {} } }, /task.ready: a job/],
+  ] as const)
+    t.throws(() => resolveServiceSpec({ name: 'web', task, ...spec }), words)
+})
