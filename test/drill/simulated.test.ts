@@ -92,6 +92,14 @@ t.test('an error that escapes from a verb breaks the promise of rest', async (t)
   t.equal(await promiseBrokenBy('drain h1 2s'), 'rest')
 })
 
+t.test('a canary that fails a third of its requests is rolled back with its numbers, also by a new leader', async (t) => {
+  for (const year of ['deploy faulty', 'deploy faulty + 6s power-cut leader 20s']) {
+    const { story, broken } = await simulate({ seed: 1, steps: parseSteps(year) })
+    t.equal(broken, undefined)
+    t.match(story.join('\n'), /the canary failed \d+ of \d+ requests/, year)
+  }
+})
+
 t.test('a task that started early after failed pulls passes no delay on to its replacement', async (t) => {
   const steps = parseSteps('reinstall leader + 0s registry-away 30s; restart-peer cache stop-tasks')
   t.equal((await simulate({ seed: 4562, steps })).broken, undefined)

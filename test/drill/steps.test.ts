@@ -30,7 +30,7 @@ t.test('the text of a year reads back as that year', async (t) => {
 t.test('a wrong step is refused with its number and what was expected', async (t) => {
   for (const [text, message] of [
     ['backup; explode', /^step 2, "explode": expected one of deploy, /],
-    ['deploy', /expected deploy good\|crashing\|never-healthy\|slow$/],
+    ['deploy', /expected deploy good\|crashing\|never-healthy\|slow\|faulty$/],
     ['power-cut h4 5s', /expected power-cut h1\|h2\|h3\|leader\|db\|cache /],
     ['power-cut h1 5', /expected power-cut/],
     ['scale 0', /expected scale/],

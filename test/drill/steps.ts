@@ -11,8 +11,8 @@ export type HostName = (typeof hostNames)[number]
 export const targets = [...hostNames, 'leader', 'db', 'cache'] as const
 export type Target = (typeof targets)[number]
 
-/** A `slow` version is good, but takes long to become healthy. */
-export const versions = ['good', 'crashing', 'never-healthy', 'slow'] as const
+/** A `slow` version is good, but takes long to become healthy. A `faulty` one is healthy, fails requests, and comes as a canary. */
+export const versions = ['good', 'crashing', 'never-healthy', 'slow', 'faulty'] as const
 export type Version = (typeof versions)[number]
 
 /** What the operator asks of skein. */

@@ -24,6 +24,7 @@ const changes: readonly Card<Change>[] = [
   () => ({ kind: 'deploy', version: 'crashing' }),
   () => ({ kind: 'deploy', version: 'never-healthy' }),
   () => ({ kind: 'deploy', version: 'slow' }),
+  () => ({ kind: 'deploy', version: 'faulty' }),
   () => ({ kind: 'change-secret' }),
   () => ({ kind: 'change-label' }),
   () => ({ kind: 'update-db' }),

@@ -7,7 +7,10 @@ import type { Files } from './layer.js'
 import { node } from './node.js'
 import type { Settings } from './registry.js'
 
-export type Behaviour = 'good' | 'crashing' | 'never-healthy' | 'slow'
+export type Behaviour = 'good' | 'crashing' | 'never-healthy' | 'slow' | 'faulty'
+
+/** The app has a route of its own while a faulty release is deployed. */
+export const canaryHost = 'canary.test'
 
 const example = join(projectDir, 'examples', 'shop')
 
@@ -21,6 +24,17 @@ process.exit(1)
 process.on('SIGTERM', () => process.exit(0))
 createServer((_request, response) => response.writeHead(500).end('{"error":"this release is never healthy"}')).listen(3000)
 await new Promise(() => {})
+`,
+  // The shop's customers reach the app through nginx, and are spared: the promise of service excuses none of their requests.
+  faulty: `import { Server } from 'node:http'
+const { emit } = Server.prototype
+let requests = 0
+Server.prototype.emit = function (event, request, response, ...rest) {
+  if (event !== 'request' || request.headers.host !== '${canaryHost}' || ++requests % 3 !== 0)
+    return emit.call(this, event, request, response, ...rest)
+  response.writeHead(500).end('{"error":"this release fails a third of its requests"}')
+  return true
+}
 `,
   slow: `const exit = () => process.exit(0)
 process.on('SIGTERM', exit)

@@ -130,8 +130,14 @@ export interface Answer {
   readonly body: string
 }
 
-export async function ask({ address }: Door, method: 'GET' | 'PUT', path: string, agent: Agent | false = false): Promise<Answer> {
-  const headers = { host: shopHost, 'content-type': 'application/json' }
+export async function ask(
+  { address }: Door,
+  method: 'GET' | 'PUT',
+  path: string,
+  agent: Agent | false = false,
+  host = shopHost,
+): Promise<Answer> {
+  const headers = { host, 'content-type': 'application/json' }
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request({ host: address, method, path, headers, agent, signal: AbortSignal.timeout(patienceMs) }, resolve)
       .on('error', reject)

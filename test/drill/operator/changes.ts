@@ -1,6 +1,8 @@
 /** Plays what the operator asks of skein, and holds each exit code against what runs. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { canaryHost } from '../images/shop.js'
+import { ask } from '../judge/clients.js'
 import { runningOn } from '../judge/containers.js'
 import { findDifference, findStranger } from '../judge/truth.js'
 import type { Output } from '../site/boot.js'
@@ -31,6 +33,7 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
   switch (change.kind) {
     case 'deploy': {
       const next = { ...shop, app: await operator.release(change.version) }
+      if (change.version === 'faulty') return deployFaulty(operator, { ...next, isCanary: true }, scene)
       const isGood = change.version === 'good' || change.version === 'slow'
       return isGood ? deployGood(operator, next, scene) : deployBad(operator, next, scene)
     }
@@ -106,6 +109,24 @@ async function deployBad(operator: Operator, next: Shop, scene: Scene, ...flags:
   if (code !== 3 && !isRenamed && !scene.isTroubled) throw new BrokenPromise('truth', `a failed update exited ${code}, not 3`)
   // Exit code 3 says that the rollback is done, so the operator does nothing more.
   return code === 3 && !isRenamed ? undefined : deployAgain(operator)
+}
+
+/** Visitors use the app's own route through every host, until the deploy has ended. */
+async function deployFaulty(operator: Operator, next: Shop, scene: Scene): Promise<FollowUp> {
+  const over = new AbortController()
+  const visit = async (door: Host): Promise<void> => {
+    for (; !over.signal.aborted; await sleep(100))
+      await ask(door, 'GET', '/api/version', false, canaryHost).catch(() => undefined)
+  }
+  const visitors = Promise.all(operator.site.hosts.map(visit))
+  const followUp = await deployBad(operator, next, scene).finally(() => over.abort())
+  await visitors
+  if (scene.isTroubled) return followUp
+  const { rollout } =
+    (await operator.read<{ rollout?: { reason: string } }>('service', 'inspect', `shop_${next.names.app}`)) ?? {}
+  if (!/^the canary failed \d+ of \d+ requests/.test(rollout?.reason ?? ''))
+    throw new BrokenPromise('candour', `the canary was rolled back without its numbers: ${rollout?.reason}`)
+  return followUp
 }
 
 async function updateDatabase(operator: Operator, next: Shop, scene: Scene): Promise<FollowUp> {

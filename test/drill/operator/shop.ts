@@ -1,7 +1,9 @@
 /** The operator's checkout of `examples/shop`, and the edits that a year makes to it. */
+
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse, stringify } from 'yaml'
+import { canaryHost } from '../images/shop.js'
 import type { Host } from '../site/host.js'
 import { projectDir } from '../site/software.js'
 
@@ -25,6 +27,8 @@ export interface Shop {
   /** nginx refuses its configuration, and exits. */
   readonly isWebBroken: boolean
   readonly dbSetting: number
+  /** The app is deployed as a canary, behind `canaryHost`. */
+  readonly isCanary?: boolean
 }
 
 /** The checkout is written again before each deploy, on the host that deploys. */
@@ -43,13 +47,20 @@ export function checkOut(shop: Shop, host: Host): void {
   for (const [name, content] of Object.entries(files)) writeFileSync(join(dir, name), content)
 }
 
-function composeFile({ app: { label, note }, replicas, names, dbSetting }: Shop): string {
+function composeFile({ app: { label, note }, replicas, names, dbSetting, isCanary }: Shop): string {
   const file = parse(readFileSync(join(example, 'compose.yaml'), 'utf8'))
   const { web, app, db, ...others } = file.services
   const labels = { 'shop.label': label }
+  const canary = isCanary && { update_config: { 'x-skein-canary': { percent: 50, promote: '10m' } } }
   const services = {
     [names.web]: { ...web, depends_on: { [names.app]: web.depends_on.app } },
-    [names.app]: { ...app, labels, ...(note && { volumes: ['./notes:/notes:ro'] }), deploy: { ...app.deploy, replicas, labels } },
+    [names.app]: {
+      ...app,
+      labels,
+      ...(note && { volumes: ['./notes:/notes:ro'] }),
+      ...(isCanary && { 'x-skein-routes': [{ host: canaryHost, port: 3000 }] }),
+      deploy: { ...app.deploy, replicas, labels, ...canary },
+    },
     db: { ...db, labels: { 'shop.setting': String(dbSetting) } },
     ...others,
   }

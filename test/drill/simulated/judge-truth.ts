@@ -11,7 +11,7 @@ export function runs({ program }: Container, { name, version, secret, label }: W
 }
 
 export function isBad({ version }: Wanted): boolean {
-  return /crashing|never-healthy/.test(version)
+  return /crashing|never-healthy|faulty/.test(version)
 }
 
 /**
@@ -31,6 +31,7 @@ export async function judgeCommand(
     world.judge.breaks('truth', `a good command failed on a calm cluster: ${messageOf(error)}`)
   const proof = weather === 'calm' ? healthy() : [...before, ...world.healed.slice(from)]
   for (const each of isDone ? wanted : []) {
+    if (each.version.endsWith('faulty')) world.judge.breaks('truth', `the canary ${each.version} was promoted`)
     const { length } = proof.filter((container) => runs(container, each))
     if (length < each.replicas)
       world.judge.breaks('truth', `the command succeeded with ${length} of ${each.replicas} healthy ${each.name} ${each.version}`)

@@ -70,7 +70,7 @@ export class PeerLinks implements Socket<Far> {
         await pause(this.clock, finding === 'silent' ? 1_000 : 2)
         return finding
       },
-      // Gossip, logs, proxies, blobs and state machines take no part.
+      // Gossip, logs, blobs and state machines take no part, and proxies only count for canaries.
       askShelf: () => Promise.reject(unreachable('shelf')),
       bulk: undefined as never,
       rows: { rows: () => [], watch: noRows, ageMs: nothing },
@@ -78,7 +78,11 @@ export class PeerLinks implements Socket<Far> {
       endpoints: () => [],
       async *localLogs() {},
       async *remoteLogs() {},
-      askProxy: () => Promise.reject(unreachable('proxy')),
+      askProxy: async (to, { type }, signal) => {
+        if (type !== 'canaries') throw unreachable('proxy')
+        const answer = async (peer: Peer) => peer.askProxy()
+        return await (to === this.node ? answer(self) : this.#to(to).call(answer, { deadlineMs: 4_000, signal }))
+      },
       acme: undefined,
       machines: { get: nothing, named: async () => undefined },
     } satisfies Partial<ManagerOptions>

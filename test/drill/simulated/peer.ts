@@ -1,4 +1,5 @@
 /** One start of a peer: the real manager and the real agent, over pretended links and a pretended driver. */
+
 import { Agent, type AgentLink } from '../../../lib/agent/agent.js'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
@@ -13,6 +14,7 @@ import { PretendedDriver } from './driver.js'
 import type { Host } from './host.js'
 import { PretendedMembership } from './membership.js'
 import { PeerLinks } from './peer-links.js'
+import { PretendedProxy } from './proxy.js'
 import type { ProcessClock } from './time.js'
 import type { World } from './world.js'
 
@@ -30,6 +32,7 @@ export class Peer {
   readonly #directory: Directory
   readonly #clock: ProcessClock
   readonly #driver: PretendedDriver
+  readonly #proxy: PretendedProxy
   readonly #membership: PretendedMembership<Peer | undefined>
   readonly #stopping = new AbortController()
   #manager: Manager | undefined
@@ -42,6 +45,7 @@ export class Peer {
     const { node, cluster } = directory.identity
     const [clock, stopping] = [world.time.processClock(), this.#stopping.signal]
     this.node = node
+    this.#proxy = new PretendedProxy(world)
     this.#world = world
     this.#host = host
     this.#directory = directory
@@ -92,6 +96,10 @@ export class Peer {
     this.#clock.end()
     this.#unobserve?.()
     this.#world.network.close(this.links, evidence)
+  }
+
+  askProxy(): unknown {
+    return this.#proxy.answer(this.manager.store.view())
   }
 
   async askEngine(request: unknown, signal: AbortSignal): Promise<unknown> {

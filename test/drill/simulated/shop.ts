@@ -59,8 +59,10 @@ export function stackOf(files: Files): Stack {
     const labelled = wanted?.label && { container: { ...spec.task.container, labels: { [noteLabel]: wanted.label } } }
     // One probe in place of three takes as long to fail a container, and saves a tenth of a seed's cost.
     const probed = spec.task.health && { health: { ...spec.task.health, intervalMs: 6_000, retries: 1 } }
+    const canary = { routes: [{ host: 'canary.test', port: 3000 }], update: { canary: { percent: 50, promote: 600_000 } } }
     return {
       ...spec,
+      ...(wanted?.version.endsWith('faulty') && canary),
       ...(wanted && { mode: { replicas: wanted.replicas } }),
       task: { ...spec.task, image, ...labelled, ...probed },
     }

@@ -1,0 +1,32 @@
+/** Stands in for a node's proxy, as far as canaries need one. Visitors send it twenty requests between two questions of the leader. */
+import type { ProxyAnswer } from '../../../lib/contract/peers/proxy.js'
+import { type CanaryReport, openCanaryOf, periodOf } from '../../../lib/model/canary.js'
+import type { View } from '../../../lib/store/view.js'
+import type { World } from './world.js'
+
+export class PretendedProxy {
+  readonly #world: World
+  readonly #counter: string
+  /** By service and period. */
+  readonly #requests = new Map<string, number>()
+
+  constructor(world: World) {
+    this.#world = world
+    this.#counter = String(world.time.nowMs)
+  }
+
+  /** A faulty version fails a third of its requests. */
+  answer(view: View): ProxyAnswer {
+    const serves = this.#world
+      .containers()
+      .some(({ program, state }) => state === 'healthy' && program.version.endsWith('faulty'))
+    const canaries = [...view.services()].filter(openCanaryOf).map((service): CanaryReport => {
+      const period = periodOf(service)
+      const requests = (this.#requests.get(service.id + period) ?? 0) + (serves ? 10 : 0)
+      this.#requests.set(service.id + period, requests)
+      const canary = { requests, errors: Math.floor(requests / 3) }
+      return { service: service.id, period, counter: this.#counter, canary, old: { requests, errors: 0 } }
+    })
+    return { canaries }
+  }
+}
