@@ -1,4 +1,4 @@
-import { Packr } from 'msgpackr/pack'
+import { Packr, RESET_BUFFER_MODE } from 'msgpackr/pack'
 import { SkeinBug } from '../base/assert.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { scan, type Tally } from './scan.js'
@@ -24,9 +24,9 @@ const options = {
 } as const
 
 const packr = new Packr(options)
-/** Small values share buffers of this size. By default, msgpackr keeps allocating buffers sized for its largest value so far. */
-const bufferBytes = 8192
-const sharedBytesMax = 65_536
+const firstBytes = 8192
+/** msgpackr grows its buffer to four times the value. This much stays, so that a transfer's messages all fit the same one. */
+const keptBytesMax = 12 * 1024 * 1024
 
 /**
  * Encodes plain data: null, booleans, numbers, strings, dates, `Uint8Array`, and arrays and objects of these.
@@ -34,8 +34,15 @@ const sharedBytesMax = 65_536
  * @throws {SkeinBug} when the value is not plain data (a symbol, a cycle)
  */
 export function encode(value: unknown): Uint8Array {
+  return Buffer.from(encodeLent(value))
+}
+
+/** As `encode`, but the next encoding overwrites the result. Every few megabytes of new buffers cost V8 a full collection. */
+export function encodeLent(value: unknown): Uint8Array {
   try {
-    return ownBytes(packr.pack(value))
+    const packed = packr.pack(value, RESET_BUFFER_MODE)
+    if (packed.buffer.byteLength > keptBytesMax) packr.useBuffer(Buffer.allocUnsafeSlow(firstBytes))
+    return packed
   } catch (error) {
     throw new SkeinBug(`cannot encode: ${messageOf(error)}`, { cause: error })
   }
@@ -64,14 +71,6 @@ export function decode(bytes: Uint8Array, limitBytes: number, valuesMax?: number
 export function countValues(bytes: Uint8Array): number | undefined {
   const tally = { values: 0 }
   return scan(bytes, undefined, tally) === undefined ? tally.values : undefined
-}
-
-/** Copies a small result out of a large buffer. A long-lived view, such as a log entry, would keep the whole buffer alive. */
-function ownBytes(packed: Buffer): Uint8Array {
-  const heldBytes = packed.buffer.byteLength
-  if (heldBytes <= sharedBytesMax) return packed
-  packr.useBuffer(Buffer.allocUnsafeSlow(bufferBytes))
-  return packed.length * 2 < heldBytes ? Buffer.from(packed) : packed
 }
 
 function refusal(words: string, cause?: unknown): SkeinError {

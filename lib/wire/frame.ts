@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.js'
 import { SkeinError } from '../base/errors.js'
-import { type Channel, channelOf } from './channels.js'
+import { type Channel, channelOf, channels } from './channels.js'
 
 /** Version in the header of frames sent before the two ends have agreed on one. */
 export const unagreedVersion = 0
@@ -68,7 +68,7 @@ export class Assembler {
   readonly #parts = new Map<Channel, { readonly frames: Uint8Array[]; sizeBytes: number }>()
 
   /**
-   * Returns the complete message if this is its final frame.
+   * Returns the complete message if this is its final frame. A message of the `rpc` channel is only lent: the next one overwrites it.
    * @param limitBytes the receiver's limit, if lower than the channel's
    * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE if the message is too large or a fragment is too small
    */
@@ -87,8 +87,23 @@ export class Assembler {
       return undefined
     }
     this.#parts.delete(channel)
-    return Buffer.concat(part.frames, sizeBytes)
+    return channel === channels.rpc ? joinLent(part.frames, sizeBytes) : Buffer.concat(part.frames, sizeBytes)
   }
+}
+
+/** Holds the largest message of a transfer. */
+const lentBytes = 3 * 1024 * 1024
+let lent: Buffer | undefined
+
+function joinLent(parts: readonly Uint8Array[], sizeBytes: number): Uint8Array {
+  if (sizeBytes > lentBytes) return Buffer.concat(parts, sizeBytes)
+  lent ??= Buffer.allocUnsafeSlow(lentBytes)
+  let at = 0
+  for (const part of parts) {
+    lent.set(part, at)
+    at += part.length
+  }
+  return lent.subarray(0, at)
 }
 
 function badFrame(path: string, words: string): SkeinError {

@@ -86,7 +86,7 @@ export const rpcMessages: readonly Uint8Array[] = (
     { type: 'credit', id: 2, grantedBytes: 65_536 },
     { type: 'end', id: 2 },
   ] satisfies readonly RpcMessage[]
-).map(encodeRpc)
+).map((message) => Buffer.from(encodeRpc(message)))
 
 const member = (state: 'alive' | 'suspect' | 'dead') => ({
   id: 'aaaaaaaaaaaa' as NodeId,

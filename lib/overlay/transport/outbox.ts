@@ -1,7 +1,7 @@
 import { BoundedQueue } from '../../base/bounded-queue.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
-import { type Channel, channels, framePieceMinBytes, framesOf } from '../../wire/index.js'
+import { type Channel, channels, framePayloadMaxBytes, framePieceMinBytes, framesOf } from '../../wire/index.js'
 import { Pace } from './pace.js'
 import type { Connection } from './transport.js'
 
@@ -15,7 +15,7 @@ const orderedMaxBytes = 32 * 1024 * 1024
 const answersMax = 32
 /** With this much queued, the other end is assumed not to read and the link is dropped. */
 const overrunBytes = 2 * orderedMaxBytes
-/** Ordered messages use small frames, because on a slow line a heartbeat waits for at least one frame. */
+/** On a slow line ordered messages use small frames, because a heartbeat waits for at least one frame. */
 const orderedFrameBytes = framePieceMinBytes
 /** Streams pause while this much is queued. A larger queue would delay their next item on a slow line. */
 const roomBytes = 32 * 1024
@@ -150,7 +150,8 @@ export class Outbox {
     }
     if (bound === 'bounded' && this.#ordered.bytes >= orderedMaxBytes) throw busy(this.#ordered.bytes)
     if (message.length < orderedFrameBytes) this.#connection.cork?.()
-    for (const frame of framesOf(this.version, channel, message, orderedFrameBytes)) this.#ordered.push(frame)
+    const frameBytes = this.#pace.isFast ? framePayloadMaxBytes : orderedFrameBytes
+    for (const frame of framesOf(this.version, channel, message, frameBytes)) this.#ordered.push(frame)
     this.pump()
     if (this.#ordered.bytes > overrunBytes) this.#overrun()
   }

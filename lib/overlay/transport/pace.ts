@@ -10,6 +10,8 @@ const firstBytes = 32 * 1024
 const leastBytes = 16 * 1024
 /** The largest window. It exceeds the socket buffer, so the socket becomes the limit. */
 const mostBytes = 16 * 1024 * 1024
+/** A line that fills this window within `soonMs` passes the largest frame in a few milliseconds. */
+const fastBytes = 1024 * 1024
 /** Up to this queueing delay the window grows by the bytes acknowledged, which doubles it each round trip. */
 const soonMs = 200
 /** From this queueing delay on the window is halved. The gap above `soonMs` tolerates the pauses of busy processes. */
@@ -41,6 +43,10 @@ export class Pace {
 
   get hasRoom(): boolean {
     return this.#sentBytes - this.#readBytes < this.#windowBytes
+  }
+
+  get isFast(): boolean {
+    return this.#windowBytes >= fastBytes
   }
 
   /** Call before a large transfer. Returns the number of a mark to send first, if one is due. */

@@ -1,5 +1,5 @@
 import { unreachable } from '../../base/assert.js'
-import { badMessage, channels, decode, encode, natural, string, type Tally } from '../../wire/index.js'
+import { badMessage, channels, decode, encodeLent, natural, string, type Tally } from '../../wire/index.js'
 
 /** What is asked for: one answer, a stream of items, or one answer to a stream of chunks. */
 export type CallMode = 'call' | 'stream' | 'up'
@@ -29,8 +29,9 @@ const types = ['call', 'result', 'error', 'cancel', 'item', 'credit', 'end'] as 
 const modes = ['call', 'stream', 'up'] as const
 const methodMaxChars = 100
 
+/** The result is lent: see `encodeLent`. */
 export function encodeRpc(message: RpcMessage): Uint8Array {
-  return encode([types.indexOf(message.type), message.id, ...fieldsOf(message)])
+  return encodeLent([types.indexOf(message.type), message.id, ...fieldsOf(message)])
 }
 
 /** Recognises a result without decoding it: a MessagePack fixarray whose first element is the `result` type. */

@@ -77,7 +77,7 @@ export interface RpcWorld {
   /** Returns an error if this call must not be sent to the other end: see `refuseToAsk`. */
   refuseToAsk(verb: string): SkeinError | undefined
   readonly clock: Clock
-  /** @throws {SkeinError} ERR_SKEIN_BUSY (only for `bounded`), ERR_SKEIN_TOO_LARGE */
+  /** Must copy the message at once. @throws {SkeinError} ERR_SKEIN_BUSY (only for `bounded`), ERR_SKEIN_TOO_LARGE */
   send(message: Uint8Array, bound: 'bounded' | 'always', channel: CallChannel): void
   /** Whether the link has room now, or is down. */
   hasRoom(): boolean
