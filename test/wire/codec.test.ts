@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { SkeinBug } from '../../lib/base/assert.js'
 import { isSkeinError } from '../../lib/base/errors.js'
-import { decode, encode } from '../../lib/wire/index.js'
+import { decode, encode, encodeLent } from '../../lib/wire/index.js'
 import { depthMax, scan } from '../../lib/wire/scan.js'
 
 const limitBytes = 1_000_000
@@ -133,3 +133,10 @@ function bytesAsText(_key: string, value: unknown): unknown {
   if (value instanceof Uint8Array) return `bytes ${Buffer.from(value).toString('hex')}`
   return Object.is(value, -0) ? 0 : value
 }
+
+t.test('lent encodings of a transfer share one buffer, and leave earlier results alone', async (t) => {
+  const kept = encode('kept')
+  const buffers = new Set([2, 1, 2, 1].map((mebibytes) => encodeLent(new Uint8Array(mebibytes << 20)).buffer))
+  t.equal(buffers.size, 1)
+  t.equal(decode(kept, 100), 'kept')
+})

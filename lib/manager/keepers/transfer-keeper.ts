@@ -102,7 +102,7 @@ export class TransferKeeper implements Keeper {
     await submitAll(this.#world, [{ op: 'transfer.pass', id, pass: was.pass }], signal)
     const changedBytes = await runPass(this.#world, { ...was, pass }, signal)
     if (work === 'last-pass') return await finish(this.#world, { ...was, pass }, signal)
-    if (work === 'early-pass' && isCaughtUpAfter(was, ++count.passes, changedBytes))
+    if (work === 'early-pass' && isCaughtUpAfter(this.#world.store.view(), was, ++count.passes, changedBytes))
       await submitAll(this.#world, [{ op: 'transfer.report', id, pass, isCaughtUp: true, reason: '' }], signal)
   }
 

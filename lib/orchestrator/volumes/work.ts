@@ -1,6 +1,8 @@
 /** What the nodes have to do for a transfer now, and what follows from their answers. The leader's keeper carries it out. Pure. */
+import { isTerminal } from '../../model/task.js'
 import { isActive, type Transfer } from '../../model/transfer.js'
 import type { Op } from '../../store/command.js'
+import { tasksWithData } from '../../store/nouns/transfer/queries.js'
 import type { View } from '../../store/view.js'
 
 /** `refresh` is an early pass that only keeps the target close while the tasks may not stop yet. */
@@ -55,8 +57,9 @@ export function hasEarlyPasses({ kind, parts }: Transfer): boolean {
 }
 
 /** @param passes The early passes that this leader has seen end. */
-export function isCaughtUpAfter({ kind }: Transfer, passes: number, changedBytes: number): boolean {
-  return kind === 'restore' || changedBytes <= caughtUpBytes || passes >= earlyPassesMax
+export function isCaughtUpAfter(view: View, { kind, names }: Transfer, passes: number, changedBytes: number): boolean {
+  const isUnused = tasksWithData(view, names).every(({ observed }) => isTerminal(observed))
+  return kind === 'restore' || isUnused || changedBytes <= caughtUpBytes || passes >= earlyPassesMax
 }
 
 export interface Setback {
