@@ -22,7 +22,9 @@ export interface StoredImage {
   readonly copies: number
   /** The services that run the image under this name. */
   readonly services: readonly string[]
-  /** When the name was last pushed or built. */
+  /** Set if services run the image, but the name now leads to another one, or to none. */
+  readonly isEarlier?: boolean
+  /** When the name was last pushed or built. For an earlier image, when its service last changed. */
   readonly updatedAt: Date
 }
 

@@ -66,6 +66,7 @@ t.test('a built image runs on other hosts, and a rollback works after the buildi
   await laptop.nodes.pause('b')
   t.match(await skein('service rollback shop_web'), { code: 0 })
   t.equal(await runIn(c, 'shop_web', 'cat /version'), 'one')
+  t.match((await skein('image ls')).text, /shop_web:latest \(earlier\) .* shop_web/)
   await laptop.nodes.activate('b')
   await eventually('the lost copies are made again', async () => (await laptop.images.list()).items[0]?.copies === 2)
 })

@@ -43,7 +43,7 @@ async function push(
 
 async function list(session: Session): Promise<ExitCode> {
   const columns: readonly Column<StoredImage>[] = [
-    { head: 'NAME', text: ({ name }) => name },
+    { head: 'NAME', text: ({ name, isEarlier }) => (isEarlier ? `${name} (earlier)` : name) },
     { head: 'ID', text: shortId },
     { head: 'PLATFORM', text: ({ platform }) => platform },
     { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
@@ -51,7 +51,10 @@ async function list(session: Session): Promise<ExitCode> {
     { head: 'AGE', text: ({ updatedAt }) => age(updatedAt, session.world.clock.wallMs()) },
     { head: 'SERVICES', text: ({ services }) => services.join(', ') },
   ]
-  session.output.list(await (await session.cluster()).images.list(session.call), columns, ({ name }) => name)
+  const all = await (await session.cluster()).images.list(session.call)
+  // Scripts pass the bare names to `image rm`.
+  const items = all.items.filter(({ isEarlier }) => !(isEarlier && session.output.options.quiet))
+  session.output.list({ ...all, items }, columns, ({ name }) => name)
   return exitCodes.done
 }
 

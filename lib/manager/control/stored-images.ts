@@ -6,6 +6,7 @@ import type { StoredImage, storedImageVerbs } from '../../contract/stored-images
 import type { ImageTag } from '../../model/blob.js'
 import { inNamespace, namespaceOf } from '../../model/namespace.js'
 import { scopeOf } from '../../model/scope.js'
+import type { Service } from '../../model/service.js'
 import { imageConfigBytesMax, readImageConfig, refusePlatform, tagName } from '../../model/stored-image.js'
 import { invalid } from '../../model/validate.js'
 import { missingBlob } from '../../store/nouns/blob/ops.js'
@@ -39,7 +40,8 @@ export function storedImageHandlers(world: ControlWorld, { submit, once }: Write
     'images.list': async (_params, { namespace, seesAll }) => {
       const view = store.view()
       const tags = seesAll ? view.imageTags() : view.imageTagsIn(namespace)
-      return { items: Array.from(tags, (tag) => shown(view, tag)), version: view.version, stale: false }
+      const earlier = earlierImages(view, seesAll ? view.services() : view.servicesIn(namespace))
+      return { items: [...Array.from(tags, (tag) => shown(view, tag)), ...earlier], version: view.version, stale: false }
     },
     'images.remove': ({ name: given, force }, context) =>
       once(context, async () => {
@@ -76,10 +78,23 @@ function shown(view: View, tag: ImageTag): StoredImage {
 }
 
 function usersOf(view: View, tag: ImageTag): readonly string[] {
-  return [...view.servicesIn(namespaceOf(tag))].flatMap(({ spec: { name, task } }) => {
-    const pin = task.localImage
-    return pin?.stored === tag.digest && pin.name === task.image && !pin.name.includes('@') && tagName(pin.name) === tag.name
-      ? name
-      : []
+  return [...view.servicesIn(namespaceOf(tag))].flatMap((service) => {
+    const { name, digest } = tagOf(service) ?? {}
+    return name === tag.name && digest === tag.digest ? service.spec.name : []
   })
+}
+
+/** The images that services run under a name which has moved on or was removed, such as after a rollback. Pure. */
+function earlierImages(view: View, services: Iterable<Service>): readonly StoredImage[] {
+  const tags = [...services].flatMap((service) => tagOf(service) ?? [])
+  const earlier = tags.filter(({ name, digest, namespace }) => view.imageTag(name, namespace)?.digest !== digest)
+  const distinct = new Map(earlier.map((tag) => [`${tag.namespace} ${tag.name} ${tag.digest}`, tag]))
+  return Array.from(distinct.values(), (tag) => ({ ...shown(view, tag), isEarlier: true }))
+}
+
+/** The stored image that the service runs, with the name under which it was deployed. */
+function tagOf({ spec: { task }, namespace, updatedAtMs }: Service): ImageTag | undefined {
+  const { name, stored } = task.localImage ?? {}
+  if (stored === undefined || name === undefined || name !== task.image || name.includes('@')) return undefined
+  return { name: tagName(name), digest: stored, updatedAtMs, isBuilt: true, ...inNamespace(namespace) }
 }
