@@ -1,8 +1,10 @@
 /** `skein rollout …` and `skein service rollback`. */
+
 import type { Command } from 'commander'
 import type { ServiceVersion } from '../../contract/rollouts.js'
 import type { Canary, Service } from '../../contract/service-state.js'
 import { canaryDefaults } from '../../model/canary.js'
+import { dataSwitchWarnings } from '../../model/data-switch.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, commandText, printable } from '../print.js'
@@ -32,8 +34,10 @@ export async function rollBack(
   options: WaitOptions & { readonly to?: number },
 ): Promise<ExitCode> {
   const { services } = await session.cluster()
+  const before = await services.get(ref, session.call)
   const service = await services.rollback(ref, { ...session.call, ...(options.to !== undefined && { to: options.to }) })
   if (!session.output.options.quiet) session.output.say(`${service.name} returns to version ${service.rollout?.rollback?.to}`)
+  for (const text of dataSwitchWarnings(before.spec, service.spec)) session.output.say(`warning: ${text}`)
   return waitFor(session, [service], options)
 }
 

@@ -4,6 +4,7 @@ import type { Stack } from '../../compose/loaded-stack.js'
 import { invalidOption } from '../../contract/call-options.js'
 import type { RollbackTarget } from '../../contract/releases.js'
 import type { DeployResult, RollbackPlanOptions, StackEvent, StackPlan, StackRollbackOptions } from '../../contract/stacks.js'
+import { dataSwitchWarnings } from '../../model/data-switch.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { stackLabel } from '../../model/stack-label.js'
 import { Workflow, type WorkflowWorld } from '../workflow.js'
@@ -53,6 +54,7 @@ async function restoredStack(
   const present = new Map(items.map(({ spec }) => [spec.name, spec]))
   const scaled = new Set(target.scaled)
   const specs = target.specs.map((spec) => keepingOperatorsChoices(spec, present.get(spec.name), scaled.has(spec.name)))
+  for (const text of specs.flatMap((spec) => dataSwitchWarnings(present.get(spec.name), spec))) flow.warn('files', text)
   const nothingElse = { builds: [], secrets: [], configs: [], networks: [], leftOut: [], notHonoured: [], warnings: [] }
   return { stack: { name, file: `release ${target.number}`, services: specs, ...nothingElse }, target }
 }
