@@ -1,6 +1,6 @@
 /**
  * Removes containers that must not outlive their peer: those of self-fencing tasks, and all those of a peer without a directory,
- * which can never return. It also resumes those that the peer had paused. A helper process acts when its standard input closes, so
+ * which can never return. It also resumes those that the peer had paused, even if the peer only hangs. A helper process acts when its standard input closes, so
  * it also covers SIGKILL. A supervisor may kill the helper too, so the list is also kept in a file for `skein fence`.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -61,14 +61,18 @@ export async function removeGuarded(driverDir: string): Promise<readonly string[
   return removed.flat()
 }
 
-/** Reads lines of `[task, Guarded | null]`. It ignores the signals that a service manager sends to all of a peer's processes. */
+/** Reads lines of `[task, Guarded | null]`, each a sign of life. It ignores the signals that a service manager sends to all of a peer's processes. */
 const script = `
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => {})
 const tasks = new Map()
 const call = (method, path) => new Promise((done) => require('node:http')
   .request({ socketPath: process.argv[1], method, path, agent: false, signal: AbortSignal.timeout(60000) })
   .on('response', (response) => done(response.resume())).on('error', done).end())
+const silence = setTimeout(() => {
+  for (const { container, isPaused } of tasks.values()) if (isPaused) call('POST', '/containers/' + container + '/unpause')
+}, Number(process.argv[2])).unref()
 require('node:readline').createInterface({ input: process.stdin }).on('line', (line) => {
+  silence.refresh()
   const [task, guarded] = JSON.parse(line)
   guarded ? tasks.set(task, guarded) : tasks.delete(task)
 }).on('close', async () => {
@@ -83,10 +87,15 @@ export class ContainerGuard {
   readonly #socket: string
   readonly #dir: string | undefined
   readonly #tasks = new Map<string, Guarded>()
+  readonly #silenceMs: number
   #helper: ChildProcess | undefined
 
-  /** @param dir The driver's directory. */
-  constructor(socket: string, dir: string | undefined) {
+  /**
+   * @param dir The driver's directory.
+   * @param silenceMs A peer that is silent for this long has its paused containers resumed. Less would fail the copies of a busy peer.
+   */
+  constructor(socket: string, dir: string | undefined, silenceMs = 10_000) {
+    this.#silenceMs = silenceMs
     this.#socket = socket
     this.#dir = dir
   }
@@ -130,12 +139,15 @@ export class ContainerGuard {
 
   #spawn(): void {
     const env = { ELECTRON_RUN_AS_NODE: '1' }
-    const helper = spawn(process.execPath, ['-e', script, '--', this.#socket], {
+    const helper = spawn(process.execPath, ['-e', script, '--', this.#socket, String(this.#silenceMs)], {
       env,
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,
     })
+    const beat = (): unknown => [...this.#tasks.values()].some(({ isPaused }) => isPaused) && this.#send('', null)
+    const beats = setInterval(beat, this.#silenceMs / 10).unref()
     const gone = (_cause: unknown, signal?: string | null): void => {
+      clearInterval(beats)
       this.#helper = undefined
       // A helper that failed by itself is started again only by the next task, which avoids a busy loop.
       if (signal === 'SIGKILL' && this.#tasks.size > 0) this.#spawn()

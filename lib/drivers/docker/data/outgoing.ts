@@ -53,12 +53,15 @@ export class Outgoing extends Session {
       for (const id of paused.splice(0)) await this.world.setPaused(id, false).catch(() => undefined) // it has ended
     }
     let isOverdue = false
-    const timer = setTimeout(() => {
-      isOverdue = paused.length > 0
-      void resume()
-    }, pausedMaxMs).unref()
+    let timer: NodeJS.Timeout | undefined
+    // A reader that hangs never ends this generator.
+    this.ended.addEventListener('abort', resume)
     try {
       await this.mover()
+      timer = setTimeout(() => {
+        isOverdue = paused.length > 0
+        void resume()
+      }, pausedMaxMs).unref()
       for (const { Id } of stillness === 'paused' ? await this.#ownWriters() : []) {
         paused.push(Id)
         await this.world.setPaused(Id, true).catch(ignoring(404, 409))
@@ -76,6 +79,7 @@ export class Outgoing extends Session {
       yield frameOf({ type: 'refusal', why: `${this.world.nodeName()}: ${messageOf(error)}` })
     } finally {
       clearTimeout(timer)
+      this.ended.removeEventListener('abort', resume)
       await resume()
     }
   }
