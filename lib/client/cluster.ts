@@ -44,7 +44,11 @@ export function clusterOver(
   const services = servicesOver(calls)
   const ofAll = callsOver(callerIn(allNamespaces, caller), clock, warnings)
   const plain: PlainCalls = {
-    everywhere: { services: servicesOver(ofAll), tasks: tasksOver(ofAll) },
+    everywhere: {
+      services: servicesOver(ofAll),
+      tasks: tasksOver(ofAll),
+      transfers: (o) => ofAll.call('volumes.transfers', {}, o),
+    },
     services,
     jobs: jobsOver({ caller, clock, services }),
     tasks: tasksOver(calls),

@@ -10,6 +10,7 @@ import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../contra
 import type { Cluster } from '../contract/cluster.js'
 import type { Coordination } from '../contract/leases.js'
 import type { Services } from '../contract/services.js'
+import type { VolumeTransfers } from '../contract/transfers.js'
 import type { LongCall, Remark, WaitEvent } from '../contract/waiting.js'
 import type { ReleaseCalls } from './releases.js'
 
@@ -20,7 +21,7 @@ export interface PlainCalls
   readonly releases: ReleaseCalls
   checkBlobs(o: Call): Promise<BlobReport>
   /** The same reads over every namespace that the caller reaches. */
-  readonly everywhere: Pick<PlainCalls, 'services' | 'tasks'>
+  readonly everywhere: Pick<PlainCalls, 'services' | 'tasks'> & Pick<VolumeTransfers, 'transfers'>
 }
 
 export interface WorkflowWorld {

@@ -31,6 +31,8 @@ export interface VolumeTransfer {
   readonly reason: string
   /** The id of a task that has failed with the data on `to`. */
   readonly failedTask?: string
+  /** Set for a copy that a service's `backup` has begun. */
+  readonly isScheduled?: boolean
   /** When it began. */
   readonly startedAt: Date
 }

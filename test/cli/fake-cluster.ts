@@ -202,7 +202,7 @@ function plainCalls(state: FakeState): PlainCalls {
     checkBlobs: tooOld,
     why: needsPeers,
     get everywhere() {
-      return this
+      return { services: this.services, tasks: this.tasks, transfers: tooOld }
     },
     access: { create: needsPeers, list: needsPeers, revoke: needsPeers },
     audit: needsPeers,

@@ -1,5 +1,6 @@
 import t from 'tap'
-import { findCopies } from '../../lib/client/doctor/copies.js'
+import { findCopies, findFailedCopies } from '../../lib/client/doctor/copies.js'
+import type { VolumeTransfer } from '../../lib/contract/transfers.js'
 import { compareShelf, planBlobs, reportBlobs } from '../../lib/manager/blobs/placement.js'
 import type { StoredBlob } from '../../lib/model/blob.js'
 import type { Node } from '../../lib/model/node.js'
@@ -87,4 +88,18 @@ t.test('doctor names what is lost, and what has one copy where two could be', as
   t.strictSame(await said({ a: {}, b: {}, c: down }, blobs), ['no node that is up holds image x', 'only one node holds image y'])
   t.strictSame(await said({ a: {}, b: older }, { x: { holders: ['a'] } }), [])
   t.match(await said({}, Object.fromEntries([...'abcdefg'].map((name) => [name, {}]))), [/image e and 2 more$/])
+})
+
+t.test('doctor names the scheduled copies that have failed', async (t) => {
+  const failed = { volumes: ['rows'], phase: 'failed', reason: 'b: the disk is full', isScheduled: true }
+  const items = [
+    { ...failed, namespace: 'team' },
+    { ...failed, phase: 'done' },
+    { ...failed, isScheduled: undefined },
+  ]
+  const transfers = async () => ({ items: items as unknown as VolumeTransfer[], version: 1, stale: false })
+  t.strictSame(
+    (await findFailedCopies({ transfers }, {})).map(({ text }) => text),
+    ['the last scheduled copy of team/rows has failed: b: the disk is full'],
+  )
 })

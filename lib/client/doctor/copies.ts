@@ -1,8 +1,10 @@
-/** Names the stored images and files that lack copies. These are warnings, because the restart of a peer may be the cure. */
+/** Names the stored images and files that lack copies, and the scheduled copies that failed. These are warnings, because the restart of a peer may be the cure. */
 
 import { isOneOf, isSkeinError, messageOf } from '../../base/errors.js'
 import type { Call } from '../../contract/call.js'
 import type { Finding } from '../../contract/doctor.js'
+import type { VolumeTransfers } from '../../contract/transfers.js'
+import { qualifiedName } from '../../model/namespace.js'
 import type { PlainCalls } from '../workflow.js'
 
 const kinds = [
@@ -10,14 +12,38 @@ const kinds = [
   ['single', 'only one node holds', "a second copy should follow soon; if not, the leader's log says why"],
 ] as const
 
-export async function findCopies(cluster: Pick<PlainCalls, 'checkBlobs'>, call: Call): Promise<readonly Finding[]> {
-  try {
+/** Each costs a line. */
+const failuresMax = 5
+
+export function findFailedCopies(cluster: Pick<VolumeTransfers, 'transfers'>, call: Call): Promise<readonly Finding[]> {
+  return checked(async () => {
+    const failed = (await cluster.transfers(call)).items.filter(({ isScheduled, phase }) => isScheduled && phase === 'failed')
+    const named = failed.slice(0, failuresMax).map((copy) => {
+      const names = copy.volumes.map((name) => qualifiedName(copy, name)).join(', ')
+      return warning(
+        `the last scheduled copy of ${names} has failed: ${copy.reason}`,
+        'mend that; skein volume copies shows the age of the others',
+      )
+    })
+    const more = failed.length - named.length
+    return more === 0 ? named : [...named, warning(`${more} more have failed`, 'see skein volume transfers --all-namespaces')]
+  })
+}
+
+export function findCopies(cluster: Pick<PlainCalls, 'checkBlobs'>, call: Call): Promise<readonly Finding[]> {
+  return checked(async () => {
     const report = await cluster.checkBlobs(call)
     return kinds.flatMap(([kind, words, remedy]) => {
       const { count, first } = report[kind]
       const more = count > first.length ? ` and ${count - first.length} more` : ''
       return count === 0 ? [] : warning(`${words} ${first.join(', ')}${more}`, remedy)
     })
+  })
+}
+
+async function checked(find: () => Promise<readonly Finding[]>): Promise<readonly Finding[]> {
+  try {
+    return await find()
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
     // Earlier releases store no blobs, and a worker may not ask about other namespaces.

@@ -253,6 +253,7 @@ function shown(view: View, transfer: Transfer): VolumeTransfer {
     from: from.nodeName,
     to: to.nodeName,
     ...state,
+    ...(transfer.scheduledAtMs !== undefined && { isScheduled: true }),
     startedAt: new Date(startedAtMs),
   }
 }
