@@ -117,7 +117,7 @@ t.test('stack rm removes configs after services, even if the stack has only conf
   const world = shop(t, config('shared', 'x'), config('shop_app', 'x', own))
   const spec = { name: 'shop_web', labels: own, task: { command: ['node'] } }
   world.state.services = [fakeService('shop_web', { spec })]
-  t.equal(await run(world, 'stack rm shop'), 0, world.err())
+  t.equal(await run(world, 'stack rm -y shop'), 0, world.err())
   t.equal(world.out(), '- shop_web removed\n- config shop_app removed\n✔ shop_web: its processes have ended\n')
   t.same(
     world.state.configs.map(({ name }) => name),

@@ -23,8 +23,11 @@ import { compare, inSlotOrder, taskColumns } from './task.js'
 export function addStackCommands(program: Command, act: Act): void {
   const stack = program.command('stack').description('services that belong together, from one file or several')
   const add = (usage: string, words: string): Command => addSharedOptions(stack.command(usage).description(words))
+  const yes = ['-y, --yes', 'changes nothing, because only skein deploy asks'] as const
   const named = add('deploy <stack>', 'create or update what a stack file defines, and wait until its services run')
-  addDeployOptions(addFileOptions(named, 'required')).action(act(deploy))
+  addDeployOptions(addFileOptions(named, 'required'))
+    .option(...yes)
+    .action(act(deploy))
   const found = program.command('deploy [stack]').description('find compose.yaml, show what will change, ask, and deploy it')
   addDeployOptions(addFileOptions(addSharedOptions(found), 'found'))
     .option('-y, --yes', 'do not ask')
@@ -49,12 +52,14 @@ export function addStackCommands(program: Command, act: Act): void {
     .addOption(new Option('--exit-code', `as --plan, and ${exitCodeWords}`).implies({ plan: true }))
     .option('--if-version <version>', 'refuse if the stack has changed since this plan', planVersion)
     .option('-d, --detach', 'do not wait until they run')
+    .option(...yes)
     .action(act(rollBackStack))
   add('ls', 'list the stacks').addOption(allNamespacesOption()).action(act(list))
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
   add('services <stack>', 'list the services of a stack').action(act(services))
   add('rm <stack...>', 'remove all services, secrets, configs and networks of stacks, and wait until their processes have ended')
     .option('-d, --detach', 'do not wait until they have ended')
+    .option(...yes)
     .action(act(remove))
 }
 
