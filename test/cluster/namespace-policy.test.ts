@@ -55,6 +55,9 @@ t.test('a deploy that the namespace does not admit names its lines, and leaves n
       code: 'ERR_SKEIN_OVER_QUOTA',
       message: /^compose.yaml:3 +service app_b: over the quota tasks .* uses 0 of 2 and would need 3 more/,
     })
+  await t.rejects(team.stacks.plan({ name: 'app', text: 'services: { a: { build: ., command: serve } }' }), {
+    message: /is read as a process; add `x-skein-driver: docker` or an `image`/,
+  })
   await peer.namespaces.remove('team')
 })
 

@@ -45,8 +45,17 @@ export async function admitDeploy(flow: Workflow, namespace: string | undefined,
   else
     throw refusalOfStack(
       origin.files,
-      problems.map((problem) => ({ ...origin.placeOf(problem), why: problem.why })).sort((a, b) => a.line - b.line),
+      problems.map((problem) => ({ ...origin.placeOf(problem), why: adviceOn(problem, origin) })).sort((a, b) => a.line - b.line),
     )
+}
+
+/** A file without containers runs `build` with `command` as a process. A tenant needs no rights for the container that was meant. */
+function adviceOn({ kind, name, path, why }: ClosedSetting, origin: NonNullable<ReturnType<typeof originOf>>): string {
+  const isBuilt =
+    kind === 'service' && path === 'task.driver' && origin.placeOf({ kind: 'build', name, path: '' }).path.endsWith('.build')
+  return isBuilt && why.includes('needs process')
+    ? '`build` with `command` and no `image` is read as a process; add `x-skein-driver: docker` or an `image` to build and run a container'
+    : why
 }
 
 /** Only the hosts and ports of other namespaces bind `default`. */
