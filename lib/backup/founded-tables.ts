@@ -5,7 +5,7 @@ import { makeId } from '../base/ids.js'
 import type { Random } from '../base/random.js'
 import { releaseLevel } from '../base/version.js'
 import type { Access, NodeCertificate } from '../model/access.js'
-import { type ClusterSettings, defaultClusterSettings } from '../model/cluster.js'
+import { type Cluster, type ClusterSettings, defaultClusterSettings } from '../model/cluster.js'
 import type { Node } from '../model/node.js'
 import { restoredNodeMessage } from '../model/restored-node.js'
 import { dataOf, isPath, marksLevel, unknownNode, type VolumeBinding } from '../model/volume.js'
@@ -42,6 +42,9 @@ const leastJump = 2 ** 36
 /** Upper bound on a log's append rate. The old cluster may have kept writing since the backup. */
 const entriesPerMs = 20
 
+/** Each id is sent with every list of images. The images of still earlier clusters stay on the engines. */
+const restoresMax = 16
+
 /** How far the log of the new cluster begins above the old one's. */
 export function indexJump({ created }: Pick<BackupHead, 'created'>, nowMs: number): number {
   const ageMs = nowMs - Date.parse(created)
@@ -60,7 +63,7 @@ export class FoundedTables {
   readonly #locatesPaths: boolean
   readonly #tables = new Tables()
   readonly #nodes: Node[] = []
-  #settings = defaultClusterSettings
+  #old: Cluster | undefined
 
   constructor(head: Pick<BackupHead, 'created' | 'index' | 'level'>, founder: Founder) {
     this.#locatesPaths = head.level >= marksLevel
@@ -70,7 +73,7 @@ export class FoundedTables {
   }
 
   take(row: Row): void {
-    if (row.kind === 'cluster') this.#settings = row.record?.settings ?? this.#settings
+    if (row.kind === 'cluster') this.#old = row.record
     else if (row.kind === 'node') this.#nodes.push(...(row.record === undefined ? [] : [row.record]))
     const { backup } = kinds[row.kind]
     if (backup === 'dropped' || row.record === undefined) return
@@ -97,9 +100,11 @@ export class FoundedTables {
     tables.write({ kind: 'counters', key: '', record: { ...tables.counters, fenceBase } })
     for (const record of this.#locatesPaths ? [] : unlocatedPaths(tables))
       tables.write({ kind: 'volume', key: record.name, record })
-    const ops = foundingOps(this.#settings, this.#nodes, this.#founder)
+    const ops = foundingOps(this.#old?.settings ?? defaultClusterSettings, this.#nodes, this.#founder)
     const { outcome } = applyCommand(tables, { requestId: `restore-${cluster}`, atMs, by: 'leader', ops }, this.#index)
     if (!outcome.ok) throw refusalOf(outcome)
+    const restoredFrom = [this.#old?.id ?? [], this.#old?.restoredFrom ?? []].flat().slice(0, restoresMax)
+    tables.write({ kind: 'cluster', key: '', record: { ...(tables.cluster as Cluster), restoredFrom } })
     const broken = brokenInvariants(tables)
     if (broken.length === 0) return tables
     const words = `${file}: the backup is inconsistent: ${broken.join('; ')}; restore an older one`

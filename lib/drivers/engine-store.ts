@@ -129,8 +129,11 @@ export interface EngineCalls extends DataCalls {
   askRegistry: [{ readonly image: string; readonly credentials?: Credentials; readonly isHelped?: boolean }, RegistryAnswer]
   /** Whether the engine's operator allows this registry without verified TLS. */
   isInsecure: [{ readonly registry: string }, boolean]
-  /** Removes the images that this cluster brought, except those with the listed references or ids, and the tags of namespaces that are not listed. */
-  pruneImages: [{ readonly keep: readonly string[]; readonly namespaces?: readonly string[] }, { readonly isDone: boolean }]
+  /** Removes the images that this cluster or those of its backups brought, except those with the listed references or ids, and the tags of namespaces that are not listed. */
+  pruneImages: [
+    { readonly keep: readonly string[]; readonly namespaces?: readonly string[]; readonly restoredFrom?: readonly string[] },
+    { readonly isDone: boolean },
+  ]
   startBuild: [
     Scoped & {
       readonly build: string

@@ -21,6 +21,8 @@ export interface Cluster {
   readonly level?: number | undefined
   /** The option `expect` of the founders, for managers that were started without it. */
   readonly expect?: number
+  /** The ids of the clusters from whose backups this one stems, newest first. The engines still have their images. */
+  readonly restoredFrom?: readonly string[]
 }
 
 export interface FormerNode {

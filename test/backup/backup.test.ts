@@ -89,6 +89,7 @@ t.test('a restore preserves the contents, with versions above all those of the o
       const now = restored(bytesOf(old), { cutBytes })
       deepStrictEqual(contentsOf(now), contentsOf(old, marked))
       deepStrictEqual(brokenInvariants(now), [])
+      deepStrictEqual(now.cluster?.restoredFrom, ['oldcluster01'])
       const [before, after] = [versionsOf(old), versionsOf(now)]
       const jump = (after[0] ?? 0) - (before[0] ?? 0)
       deepStrictEqual(

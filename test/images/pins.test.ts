@@ -52,6 +52,7 @@ t.test('an image that a user or another cluster named loses only its mark', asyn
   t.same(deleted(mark), [name, mark])
   t.same(deleted(mark, 'app:1'), [mark])
   t.same(deleted(mark, markOf('theirs', 'id', name)), [mark])
+  t.same(namesToDelete('restored', { Id: 'id', RepoTags: [mark], RepoDigests: [name] }, ['ours']), [name, mark])
 })
 
 t.test('a download that starts over is no progress', async (t) => {

@@ -1,4 +1,5 @@
 import { abortable } from '../../base/abort.js'
+import type { EngineStore } from '../engine-store.js'
 import { type Engine, ignoring, statusOf } from './engine.js'
 import {
   isForeign,
@@ -13,6 +14,8 @@ import {
   noteOf,
 } from './image-marks.js'
 import { inspectImage, tagImage } from './image-requests.js'
+
+type Wanted = Parameters<EngineStore['calls']['pruneImages']>[0]
 
 /** Marks the images that this cluster brings to an engine, and removes them when the leader no longer lists them. */
 export class ImageLedger {
@@ -52,19 +55,16 @@ export class ImageLedger {
     return result
   }
 
-  /** Resolves with false if an unneeded image has to stay for now. @param namespaces All that exist, if the leader has said so. */
-  prune(engine: Engine, keep: readonly string[], signal: AbortSignal, namespaces?: readonly string[]): Promise<boolean> {
-    const work = this.#pruning.then(() => this.#prune(engine, new KeepList(keep), namespaces && new Set(namespaces), signal))
+  /** Resolves with false if an unneeded image has to stay for now. */
+  prune(engine: Engine, wanted: Wanted, signal: AbortSignal): Promise<boolean> {
+    const work = this.#pruning.then(() => this.#prune(engine, wanted, signal))
     this.#pruning = work.catch(() => undefined) // the caller gets the error
     return work
   }
 
-  async #prune(
-    engine: Engine,
-    keep: KeepList,
-    namespaces: ReadonlySet<string> | undefined,
-    signal: AbortSignal,
-  ): Promise<boolean> {
+  async #prune(engine: Engine, wanted: Wanted, signal: AbortSignal): Promise<boolean> {
+    const [keep, namespaces] = [new KeepList(wanted.keep), wanted.namespaces && new Set(wanted.namespaces)]
+    const { restoredFrom = [] } = wanted
     for (const [id, untilMs] of this.#heldUntilMs) if (untilMs <= performance.now()) this.#heldUntilMs.delete(id)
     let isDone = true
     for (const image of await listImages(engine, signal)) {
@@ -74,7 +74,7 @@ export class ImageLedger {
       if (reason === 'id' || reason === 'digest') this.#heldUntilMs.delete(image.Id)
       if (reason !== undefined && namespaces !== undefined)
         for (const name of namesOfRemoved(this.#cluster(), image, namespaces)) await untag(engine, image.Id, name, signal)
-      const names = reason === undefined ? namesToDelete(this.#cluster(), image) : []
+      const names = reason === undefined ? namesToDelete(this.#cluster(), image, restoredFrom) : []
       if (names.length === 0) continue
       if ((await hasContainers(engine, image.Id, signal)) || this.#heldUntilMs.has(image.Id)) isDone = false
       else for (const name of names) await untag(engine, image.Id, name, signal)

@@ -89,16 +89,18 @@ export class KeepList {
 /**
  * The names to delete when the cluster no longer needs an image; the engine deletes the image with its last name. Marks come last,
  * so that an interrupted removal is resumed. If a user or another cluster has named the image too, only the marks are deleted.
+ * @param restoredFrom The marks of these clusters count as this cluster's.
  */
-export function namesToDelete(cluster: string, image: ListedImage): readonly string[] {
+export function namesToDelete(cluster: string, image: ListedImage, restoredFrom: readonly string[] = []): readonly string[] {
+  const ids = [cluster, ...restoredFrom]
   const tags = image.RepoTags ?? []
-  const notes = marksOf(cluster, image)
+  const notes = ids.flatMap((id) => marksOf(id, image))
   if (notes.length === 0) return []
   const marks = [
-    ...tags.filter((name) => isScopedImage(name) && notes.includes(noteOf(cluster, 'lent', image.Id, name))),
+    ...tags.filter((name) => isScopedImage(name) && ids.some((id) => notes.includes(noteOf(id, 'lent', image.Id, name)))),
     ...notes,
   ]
-  const isOurs = (name: string): boolean => marks.includes(name) || marks.includes(markOf(cluster, image.Id, name))
+  const isOurs = (name: string): boolean => marks.includes(name) || ids.some((id) => marks.includes(markOf(id, image.Id, name)))
   if (!tags.every(isOurs)) return marks
   return [...new Set(namesOf(image).filter((name) => !isMark(name) && !marks.includes(name) && isOurs(name))), ...marks]
 }

@@ -88,8 +88,8 @@ export class DockerStore implements EngineStore {
       }
     },
     isInsecure: async ({ registry }, signal) => isInsecure(this.#engine(), registry, signal),
-    pruneImages: async ({ keep, namespaces }, signal) => ({
-      isDone: await this.#ledger.prune(this.#engine(), keep, signal, namespaces),
+    pruneImages: async (wanted, signal) => ({
+      isDone: await this.#ledger.prune(this.#engine(), wanted, signal),
     }),
     startBuild: async (order) =>
       this.#builds.start(

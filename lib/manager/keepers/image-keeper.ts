@@ -89,7 +89,11 @@ export class ImageKeeper implements Keeper {
     const nodes = this.#engines.nodes()
     if (nodes.length === 0 || signal.aborted) return
     const view = this.#store.view()
-    const wanted = { keep: neededImages(view), namespaces: Array.from(view.namespaces(), ({ name }) => name) }
+    const wanted = {
+      keep: neededImages(view),
+      namespaces: Array.from(view.namespaces(), ({ name }) => name),
+      restoredFrom: view.cluster?.restoredFrom ?? [],
+    }
     const list = JSON.stringify(wanted)
     if (list !== this.#sent || pauseMs === idleMs) this.#clean.clear()
     this.#sent = list
