@@ -25,11 +25,14 @@ export function homesNote(view: View, task: Task, reason: string): string {
   return `${notes.join('')}; ${first}copy the data and run \`${command}\`, with --empty to start without it`
 }
 
-/** Offers the newest copy to a task whose data is out of reach. skein never falls back to a copy by itself. */
+/** Offers the source of a move, or the newest copy, to a task whose data is out of reach. skein never falls back to a copy by itself. */
 export function copyNote(view: View, task: Task, nowMs: number): string {
   for (const { volume, node } of homesOfTask(view, task)) {
     const isLost = (view.node(node)?.state ?? 'down') === 'down'
     if (!isLost && !(task.observed === 'preparing' && waitsForData(task.message))) continue
+    const source = [...view.spares()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))
+    if (source !== undefined && view.node(source.node)?.state === 'ready')
+      return `; ${source.nodeName} keeps the ${dataWords(volume)} as it was before its move: \`skein volume move ${shellName(volume)} --back\` starts from it, without the later changes`
     const copy = copiesOf(view, volume).find((each) => nodeOfSpare(view, each)?.state === 'ready')
     if (copy === undefined) continue
     const command = `skein volume restore ${shellName(volume)}`
