@@ -23,6 +23,8 @@ export interface Volume {
   readonly services: readonly string[]
   /** The volume in each engine that answered and has it. */
   readonly copies: readonly VolumeCopy[]
+  /** Set for a copy of sent files that no task has changed. Its slot does not wait for a lost node. */
+  readonly isUnchanged?: boolean
 }
 
 export interface VolumeCopy {
@@ -71,6 +73,7 @@ const changed = { paths: v.pipe(v.array(v.string()), v.maxLength(reportedPathsMa
 const filesReport = v.variant('type', [
   v.strictObject({ type: v.literal('kept'), source: v.string(), ...changed }),
   v.strictObject({ type: v.literal('left'), dir: v.string(), ...changed }),
+  v.strictObject({ type: v.literal('checked'), copy: v.string(), isData: v.boolean() }),
   v.strictObject({ type: v.literal('unchanged'), copy: v.string() }),
 ])
 

@@ -51,7 +51,7 @@ export interface DriverHost {
   /** The files and layers that the specs of this node's tasks name. */
   readonly blobs?: TaskBlobs | undefined
   /** Tells the leader what became of a task's sent files. Never rejects. */
-  readonly reportFiles?: ((task: string, report: FilesReport) => Promise<void>) | undefined
+  readonly reportFiles?: ((task: string, report: FilesReport) => Promise<boolean>) | undefined
   /** Reports that `status` now returns something else. */
   statusChanged(): void
 }

@@ -40,8 +40,16 @@ export interface Merge {
 
 /** These files mark the directories of PostgreSQL, MySQL, MongoDB, LevelDB, RocksDB and Redis. */
 const databaseMark = /\/(?:PG_VERSION|ibdata1|WiredTiger|MANIFEST-\d+|[^/]*\.aof\.manifest)$/
+const databaseFile = /\.(?:db|sqlite3?)$/
 /** SQLite keeps recent writes beside its file. */
 const sidecar = /-(?:wal|shm|journal)$/
+
+/** True if what was sent exists to be written: a database, or nothing but empty files and placeholders. */
+export function isMeantForData(source: string, sent: Listing): boolean {
+  const files = [...sent].flatMap(([path, { type, content }]) => (type === 'file' ? { path, content } : []))
+  if ([source, ...files.map(({ path }) => path)].some((path) => databaseMark.test(path) || databaseFile.test(path))) return true
+  return files.every(({ path, content }) => content.startsWith('0:') || /\/\.(?:gitkeep|gitignore|keep)$/.test(path))
+}
 
 export function planMerge(input: MergeInput): Merge {
   const { base, next, now, isComplete, pending } = input
@@ -117,7 +125,7 @@ export function pathsToLookAt(base: Listing, next: Listing, pending: ReadonlySet
   const differs = (path: string): boolean =>
     !isSame(base.get(path), next.get(path)) || access.some((key) => base.get(path)?.[key] !== next.get(path)?.[key])
   const paths = [...[...base.keys(), ...next.keys()].filter(differs), ...pending]
-  const databases = paths.filter((path) => sidecar.test(path) || /\.(?:db|sqlite3?)$/.test(path))
+  const databases = paths.filter((path) => sidecar.test(path) || databaseFile.test(path))
   const related = databases.flatMap((path) => ['', '-wal', '-journal'].map((suffix) => path.replace(sidecar, '') + suffix))
   return [...new Set([rootName, ...paths, ...related, ...ancestorsOf(paths)])].sort()
 }

@@ -31,6 +31,8 @@ export type FilesReport =
   | { readonly type: 'kept'; readonly source: string; readonly paths: readonly string[]; readonly count: number }
   /** A process wrote these paths into the folder of an earlier version. They remain below `dir`. */
   | { readonly type: 'left'; readonly dir: string; readonly paths: readonly string[]; readonly count: number }
+  /** The result of a check of the copy. The node reports it for each new task, and when it changes. */
+  | { readonly type: 'checked'; readonly copy: string; readonly isData: boolean }
   /** The last task that used the copy on this node has ended, and no task has changed it. */
   | { readonly type: 'unchanged'; readonly copy: string }
 

@@ -28,6 +28,8 @@ export interface VolumeBinding {
    * `restore`: a restore has overwritten a part of the data.
    */
   readonly awaits?: 'writers' | 'creation' | 'restore'
+  /** Of a copy of sent files: at its node's last check, no task had changed it. The binding then ends with the node's loss. */
+  readonly isUnchanged?: true
 }
 
 /** The node's id and name in a binding whose data a backup does not locate. No node can have this name. */

@@ -154,3 +154,19 @@ t.test('a path that the cluster has from its node stays there until the file ask
   write({ 'compose.yaml': `${textOf(['./data:/data'])}\n    x-skein-send: true` })
   t.match(await stacks.plan(source), { files: [{ action: 'send' }] })
 })
+
+t.test('a task leaves a lost node, unless it has changed its writable file', async (t) => {
+  await nodes.pause('m')
+  for (const name of ['plain', 'edited'])
+    await deploy({ name, text: textOf(['./conf:/conf']).replace('"1000"', 'root'), files: { conf: 'given' } })
+  await nodes.activate('m')
+  const follows = async () =>
+    (await volumes.list()).items.flatMap(({ name, isUnchanged }) => (/plain|edited/.test(name) ? !isUnchanged : []))
+  await eventually('both copies are checked', async () => (await follows()).join() === 'false,false')
+  await sh('edited_app', 'echo changed > /conf')
+  await eventually('the change is seen', async () => (await follows()).join() === 'true,false')
+  await worker.stop()
+  await eventually('the task has moved', async () => (await running('plain_app')).some(({ nodeName }) => nodeName === 'm'))
+  t.same(await sh('plain_app', 'cat /conf'), ['given'])
+  t.match((await tasks.why('edited_app.1')).text, '/skein-files/edited/conf')
+})

@@ -186,7 +186,7 @@ class FilesPlan {
     if (parcel === undefined) return undefined
     this.#read.push({ path: source, services, parcel })
     if (isWritten && !hasCopy) {
-      const fate = `they write to a copy on their node, not to ${source}, and stay on that node`
+      const fate = `they write to a copy on their node, not to ${source}, and stay on that node once it holds data`
       this.#say('note', `${source} is sent, and its tasks may write it: ${fate}; add :ro if they only read it`)
     }
     const inner = isWritten ? undefined : writablePaths(around.specs).find((other) => isInside(other, path))

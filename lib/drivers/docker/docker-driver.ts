@@ -231,7 +231,7 @@ class DockerDriver {
         if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoring(409, 500))
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
         await this.#data.adopt(task, found)
-        this.#sent.adopt(task, found.Image)
+        this.#sent.adopt(task, found.Image, found.Id)
         this.#tasks.add(task.id)
         if (task.spec.selfFenceAfterMs !== undefined)
           this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
@@ -260,6 +260,7 @@ class DockerDriver {
   /** Containers that were not stopped keep running, unless the guard removes them. */
   async close(): Promise<void> {
     const timer = setTimeout(() => this.#engine.close(), answerWithinMs)
+    this.#sent.close()
     await this.#hostCheck.close()
     await (await this.#transfers)?.close()
     await Promise.allSettled(this.#pending)

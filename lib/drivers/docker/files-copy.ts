@@ -77,8 +77,8 @@ export async function mergeInto(
 }
 
 /** Whether the copy holds exactly what skein has put there. Stops at the first difference. */
-export async function isUnchanged(place: CopyPlace): Promise<boolean> {
-  const { digest, base: listed } = await stateOf(place)
+export async function isUnchanged(place: CopyPlace, state?: CopyState): Promise<boolean> {
+  const { digest, base: listed } = state ?? (await stateOf(place))
   const base = new Map(listed)
   let count = 0
   for await (const entry of entriesAt(place, rootName)) {

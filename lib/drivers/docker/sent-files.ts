@@ -10,9 +10,10 @@ import type Dockerode from 'dockerode'
 import { messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import { rootName } from '../../files/sent-archive.js'
-import { copyPathOf, filesVolumeOf, isFilesVolume, reportedPathsMax } from '../../model/files.js'
+import { copyPathOf, type FilesReport, filesVolumeOf, isFilesVolume, reportedPathsMax } from '../../model/files.js'
 import type { FilesMount } from '../../model/mount.js'
 import type { Assigned, DriverHost } from '../driver.js'
+import type { WatchedCopy } from './copy-watch.js'
 import { type Engine, ignoring, statusOf } from './engine.js'
 import type { CopyPlace } from './files-copy.js'
 import { label, volumeLabel } from './labels.js'
@@ -31,7 +32,8 @@ interface Use {
   readonly volume: string
   /** Where the task's container has the whole volume. That keeps `docker volume prune` away from it. */
   readonly at: string | undefined
-  isStarted: boolean
+  /** Set when the task starts. */
+  container?: string
 }
 
 interface Volume {
@@ -39,6 +41,8 @@ interface Volume {
   readonly uses: Set<Use>
   /** The version that the volume was last seen to have. */
   digest?: string | undefined
+  /** Ends the checks of a copy. */
+  watch?: AbortController
 }
 
 const volumesAt = '/.skein-files'
@@ -48,6 +52,7 @@ const othersTurn = { pollMs: 200, maxMs: 600_000 }
 export class SentFiles {
   readonly #parts: SentFilesParts
   readonly #volumes = new Map<string, Volume>()
+  readonly #inOrder = limited(1)
   readonly #uses = new Map<string, readonly Use[]>()
 
   constructor(parts: SentFilesParts) {
@@ -75,15 +80,15 @@ export class SentFiles {
     return mounts
   }
 
-  adopt(task: Assigned, image: string): void {
-    for (const use of this.#register(task, image)) use.isStarted = true
+  adopt(task: Assigned, image: string, container: string): void {
+    for (const use of this.#register(task, image)) this.#started(use, container)
   }
 
   /** Called once the task's predecessors have stopped. */
   async beforeStart(task: Assigned, container: string, signal: AbortSignal): Promise<void> {
     for (const use of this.#uses.get(task.id) ?? []) {
       await this.#update(use, 'always', signal)
-      use.isStarted = true
+      this.#started(use, container)
       if (use.at === undefined || use.mount.copy === undefined) continue
       // An import can put anything into the volume, and the engine would follow a link on the host.
       const { rootTypeOf } = await import('./files-copy.js')
@@ -99,12 +104,14 @@ export class SentFiles {
     this.#uses.delete(task.id)
     const later = (error: unknown): void => this.#parts.logger.warn({ why: messageOf(error) }, 'could not tidy up sent files')
     for (const use of uses) this.#volume(use).uses.delete(use)
-    const unchanged: string[] = []
-    for (const use of container === undefined ? [] : uses)
-      if (use.mount.copy !== undefined && (await this.#isLeftUnchanged(use, container as string).catch(later)))
-        unchanged.push(use.mount.copy)
+    const reports = new Map<string, FilesReport>()
+    for (const use of uses.filter(isStarted)) {
+      this.#watch(use)
+      const report = container === undefined ? undefined : await this.#lastCheck(use, container).catch(later)
+      if (report) reports.set(use.volume, report)
+    }
     await dispose()
-    for (const copy of new Set(unchanged)) void this.#parts.reportFiles?.(task.id, { type: 'unchanged', copy })
+    for (const report of reports.values()) void this.#report(task, report)
     for (const use of uses) await (use.mount.copy === undefined ? this.#drop(use.volume) : this.#revert(use)).catch(later)
   }
 
@@ -112,6 +119,42 @@ export class SentFiles {
   async sweep(): Promise<void> {
     const { engine, node } = this.#parts
     for (const { Name } of await readVolumes(engine, [volumeLabel.files, `${label.node}=${node}`])) await this.#drop(Name)
+  }
+
+  close(): void {
+    for (const { watch } of this.#volumes.values()) watch?.abort()
+  }
+
+  /** One after the other, so that an older check never overwrites a newer one. */
+  #report(task: Assigned, report: FilesReport): Promise<boolean> {
+    return this.#inOrder(async () => (await this.#parts.reportFiles?.(task.id, report)) ?? false)
+  }
+
+  #started(use: Use, container: string): void {
+    use.container = container
+    this.#watch(use)
+  }
+
+  /** Begins the checks of a copy anew, through a task that may write it. */
+  #watch(changed: Use): void {
+    const volume = this.#volume(changed)
+    volume.watch?.abort()
+    const use = [...volume.uses].findLast((each) => isStarted(each) && !each.mount.readOnly)
+    const { engine, reportFiles } = this.#parts
+    if (use?.mount.copy === undefined || reportFiles === undefined) return
+    const { task, at, container = '' } = use
+    const { source, copy } = use.mount
+    volume.watch = new AbortController()
+    const { signal } = volume.watch
+    // To read from a container, the engine repeats all its mounts. With shared mounts of the host, some engines leak those.
+    const isReadable = at !== undefined && !task.spec.mounts?.some(({ type }) => type === 'bind')
+    const copyToWatch: WatchedCopy = {
+      source,
+      open: (work) =>
+        volume.inTurn(() => (isReadable ? work({ engine, container, at, signal }) : this.#opened(use, work, signal))),
+      report: (isData) => this.#report(task, { type: 'checked', copy, isData }),
+    }
+    void import('./copy-watch.js').then(({ watchCopy }) => watchCopy(copyToWatch, signal))
   }
 
   #register(task: Assigned, image: string): readonly Use[] {
@@ -124,7 +167,6 @@ export class SentFiles {
         mount,
         volume,
         at: mount.subpath === undefined ? `${volumesAt}/${index}` : undefined,
-        isStarted: false,
       }
     })
     if (uses.length > 0) this.#uses.set(task.id, uses)
@@ -142,7 +184,7 @@ export class SentFiles {
     const { task, mount } = use
     const { source, digest, copy } = mount
     const volume = this.#volume(use)
-    const isHeld = (): boolean => when === 'always' || [...volume.uses].some(({ isStarted }) => isStarted)
+    const isHeld = (): boolean => when === 'always' || [...volume.uses].some(isStarted)
     const merge = async (place: CopyPlace): Promise<void> => {
       const { stateOf, mergeInto } = await import('./files-copy.js')
       const state = await stateOf(place)
@@ -211,17 +253,20 @@ export class SentFiles {
     return { Type: 'volume', Source: volume, Target: at, VolumeOptions }
   }
 
-  async #isLeftUnchanged(use: Use, container: string): Promise<boolean> {
-    const { uses } = this.#volume(use)
-    if (use.at === undefined || !use.isStarted || uses.size > 0) return false
+  /** Undefined unless the last task that uses a copy has ended. */
+  async #lastCheck(use: Use, container: string): Promise<FilesReport | undefined> {
+    const [{ uses }, { copy }] = [this.#volume(use), use.mount]
+    if (copy === undefined || uses.size > 0) return undefined
     const { isUnchanged } = await import('./files-copy.js')
-    return (await isUnchanged({ engine: this.#parts.engine, container, at: use.at })) && uses.size === 0
+    if (use.at !== undefined && (await isUnchanged({ engine: this.#parts.engine, container, at: use.at })))
+      return uses.size === 0 ? { type: 'unchanged', copy } : undefined
+    return { type: 'checked', copy, isData: true }
   }
 
   /** A failed start-first update leaves its old task running. That task gets its own version back. */
   async #revert(use: Use): Promise<void> {
     const { uses, digest } = this.#volume(use)
-    const [first] = [...uses].filter(({ isStarted }) => isStarted)
+    const [first] = [...uses].filter(isStarted)
     if (first !== undefined && ![...uses].some(({ mount }) => mount.digest === digest)) await this.#update(first, 'always')
     if (uses.size === 0) this.#volumes.delete(use.volume)
   }
@@ -234,4 +279,8 @@ export class SentFiles {
       if (volume.uses.size === 0) this.#volumes.delete(name)
     })
   }
+}
+
+function isStarted({ container }: Use): boolean {
+  return container !== undefined
 }

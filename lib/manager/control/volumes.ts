@@ -20,7 +20,7 @@ import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
 import { holdsCopy } from '../volumes/places.js'
 import { type BindOp, rebindOps } from '../volumes/rebind.js'
 import { reserveOps } from '../volumes/reserve.js'
-import { keptOps, releasedBindings } from '../volumes/sent-files.js'
+import { checkedOps, keptOps, releasedCopy } from '../volumes/sent-files.js'
 import { mayBeSame } from '../volumes/verdict.js'
 import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
@@ -77,15 +77,16 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
     'files.report': async ({ ref, task: id, report }, context) => {
       const [task, node] = [view().taskById(id), view().node(ref)]
       if (task?.node !== ref || node === undefined) return null
-      const released = report.type === 'unchanged' ? releasedBindings(view(), task, node, report.copy) : []
+      const released = report.type === 'unchanged' ? releasedCopy(view(), task, node, report.copy) : undefined
       const ops =
         report.type === 'unchanged'
-          ? released.map((name) => ({ op: 'volume.forget', name }) as const)
-          : keptOps(view(), task, node, report)
+          ? (released?.names ?? []).map((name) => ({ op: 'volume.forget', name }) as const)
+          : report.type === 'checked'
+            ? checkedOps(view(), task, node, report)
+            : keptOps(view(), task, node, report)
       if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
       // A copy that stays behind does no harm.
-      for (const name of released.slice(0, 1))
-        await world.engines.askAll([node], 'removeVolume', { name: sourceOf(name) }, listWithinMs)
+      if (released !== undefined) await world.engines.askAll([node], 'removeVolume', { name: released.volume }, listWithinMs)
       return null
     },
     'volumes.admit': async (params, context) => {
@@ -222,7 +223,15 @@ async function listVolumes({ store, engines }: VolumeWorld): Promise<readonly Vo
   return [...copies.keys()].sort().map((name) => {
     const { node, nodeName } = homeOf(view, name) ?? {}
     const services = [...(users.get(name) ?? [])].sort()
-    return { name, ...inNamespace(namespaceOfData(view, name)), node, nodeName, services, copies: copies.get(name) ?? [] }
+    return {
+      name,
+      ...inNamespace(namespaceOfData(view, name)),
+      node,
+      nodeName,
+      services,
+      copies: copies.get(name) ?? [],
+      ...(view.volume(name)?.isUnchanged && { isUnchanged: true }),
+    }
   })
 }
 

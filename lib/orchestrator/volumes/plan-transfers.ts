@@ -7,7 +7,7 @@ import { isTerminal, type Task, taskId } from '../../model/task.js'
 import { isActive, isHolding, type Transfer } from '../../model/transfer.js'
 import { dataWords } from '../../model/volume.js'
 import type { Op } from '../../store/command.js'
-import { awaitedTasks, leftBehindBy, tasksWithData } from '../../store/nouns/transfer/queries.js'
+import { awaitedTasks, isReleasable, leftBehindBy, tasksWithData } from '../../store/nouns/transfer/queries.js'
 import type { View } from '../../store/view.js'
 import type { PlanStep } from '../plan.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
@@ -33,6 +33,8 @@ export function* planTransfers(view: View, nowMs: number): Generator<PlanStep, v
     mayStop &&= !stops
   }
   yield* planSpares(view, nowMs)
+  for (const { name } of [...view.volumes()].filter(({ isUnchanged }) => isUnchanged))
+    if (isReleasable(view, name)) yield { ops: [{ op: 'volume.release', name }], wakeAtMs: undefined }
 }
 
 function activeOps(view: View, transfer: Transfer): readonly Op[] {

@@ -65,10 +65,13 @@ export function engineStoreHost(caller: ControlCaller, cluster: string, ref: str
   }
 }
 
-export function filesReporter(caller: ControlCaller, ref: string): (task: string, report: FilesReport) => Promise<void> {
+/** The reporter resolves with false if the report may be lost. */
+export function filesReporter(caller: ControlCaller, ref: string): (task: string, report: FilesReport) => Promise<boolean> {
   return async (task, report) => {
     const head = headOf('files', { deadlineMs: credentialsWithinMs })
-    // A lost report costs a warning, or leaves a task bound to its node. It never costs data.
-    await caller.call('files.report', { ref, task, report }, head).catch(() => undefined)
+    return await caller.call('files.report', { ref, task, report }, head).then(
+      () => true,
+      () => false,
+    )
   }
 }

@@ -1,4 +1,5 @@
 /** Finds the data that belongs together, the tasks that use it, and the transfers that concern it. Pure. */
+import { engineDriverOf } from '../../../model/driver-status.js'
 import { isTerminal, type Task } from '../../../model/task.js'
 import {
   isActive,
@@ -91,6 +92,19 @@ export function awaitedTasks(view: View, { kind, names }: Transfer): readonly Ta
 
 export function activeTransferOf(view: View, names: readonly string[]): Transfer | undefined {
   return [...view.transfers()].find((each) => isActive(each) && each.names.some((name) => names.includes(name)))
+}
+
+/** True for an unchanged copy of sent files for which a task waits, because its node is down, gone, or has lost its engine. */
+export function isReleasable(view: View, name: string): boolean {
+  const { isUnchanged, awaits, node: id = '' } = view.volume(name) ?? {}
+  if (!isUnchanged || awaits === 'restore' || activeTransferOf(view, [name]) !== undefined) return false
+  const node = view.node(id)
+  if (node !== undefined && node.state !== 'down') {
+    const trouble = node.description?.driverStatus?.[engineDriverOf(node) ?? '']?.trouble
+    if (trouble === undefined || tasksWithData(view, [name]).some(({ observed }) => !isTerminal(observed))) return false
+  }
+  const slots = slotsWithData(view).filter((slot) => boundVolumesOfTask(view, slot).includes(name))
+  return slots.some(({ service, slot }) => [...view.tasksOfSlot(service, slot)].some(({ observed }) => observed === 'pending'))
 }
 
 /** The transfer for which a task gets no node. */

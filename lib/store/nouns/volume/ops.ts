@@ -9,7 +9,7 @@ import { boolean, natural, oneOf, optional, string } from '../../../wire/decode.
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { beforeRebinding } from '../transfer/ends.js'
-import { transferHolding } from '../transfer/queries.js'
+import { isReleasable, transferHolding } from '../transfer/queries.js'
 import { boundDataOfTask, boundVolumesOfTask, hasMarks, homeOf, lastRunOf } from './queries.js'
 
 export const volumeOps = {
@@ -47,6 +47,15 @@ export const volumeOps = {
       writeBinding(draft, { ...op, nodeName })
     },
   ),
+  /** Records a node's check of a copy of sent files. Skipped unless the name is bound to this node. */
+  'volume.checked': operation({ level: 5, fields: { name: string, node: string, isUnchanged: boolean } }, (draft, op) => {
+    const was = draft.tables.volume(op.name)
+    if (was?.node === op.node) writeBinding(draft, { ...was, isUnchanged: op.isUnchanged || undefined })
+  }),
+  /** Skipped if a change has been reported since the plan was made. */
+  'volume.release': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
+    if (isReleasable(draft.tables, name)) draft.write({ kind: 'volume', key: name, record: undefined })
+  }),
   /** Records that a task of this version has a volume for its image's own VOLUME. */
   'service.imageVolumes': operation({ level: 5, fields: { id: string, specVersion: natural } }, noteImageVolumes),
   /** Records what identifies the data. Skipped unless the name is bound to this node. */
@@ -135,10 +144,19 @@ export function assumeImageVolumes(draft: Draft): void {
   }
 }
 
-type Given = Omit<VolumeBinding, 'mark' | 'awaits'> & { readonly [Key in 'mark' | 'awaits']?: VolumeBinding[Key] | undefined }
+type Optional = 'mark' | 'awaits' | 'isUnchanged'
+type Given = Omit<VolumeBinding, Optional> & { readonly [Key in Optional]?: VolumeBinding[Key] | undefined }
 
 /** Gives the record the keys of a decoded row, in their order. */
-export function writeBinding(draft: Draft, { name, node, nodeName, hasData, awaits, mark }: Given): void {
-  const record = { name, node, nodeName, hasData, ...(awaits && { awaits }), ...(mark !== undefined && { mark }) }
+export function writeBinding(draft: Draft, { name, node, nodeName, hasData, awaits, mark, isUnchanged }: Given): void {
+  const record = {
+    name,
+    node,
+    nodeName,
+    hasData,
+    ...(awaits && { awaits }),
+    ...(isUnchanged && { isUnchanged }),
+    ...(mark !== undefined && { mark }),
+  }
   draft.write({ kind: 'volume', key: name, record })
 }

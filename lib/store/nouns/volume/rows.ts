@@ -13,7 +13,8 @@ export const volumes = noun({
       code: 13,
       key: string,
       form: openFields<VolumeBinding>({ name: text, node: maybe(text), nodeName: text, hasData: plain(boolean) }),
-      backup: { save: unchanged, restore: unchanged },
+      // A task may change its copy after the backup.
+      backup: { save: ({ isUnchanged: _, ...binding }) => binding, restore: unchanged },
     }),
   },
   open() {

@@ -1,0 +1,44 @@
+/** Checks a copy of sent files while tasks may write it. The leader lets tasks leave a lost node only with an unchanged copy. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isMeantForData } from '../../files/merge.js'
+import { type CopyPlace, type CopyState, isUnchanged, stateOf } from './files-copy.js'
+
+export interface WatchedCopy {
+  /** The path as the stack file has it. */
+  readonly source: string
+  /** Runs `work` while no merge does. */
+  open(work: (place: CopyPlace) => Promise<void>): Promise<void>
+  /** Resolves with false if the report may be lost. */
+  report(isData: boolean): Promise<boolean>
+}
+
+/** The pause is a multiple of the last check's duration, so that checks take 2% of the time. A first write can go unseen that long. */
+const pause = { minMs: 2_000, factor: 50, maxMs: 60_000 }
+
+/** Resolves when the leader knows that the copy holds data, or at the abort. Never rejects. */
+export async function watchCopy({ source, open, report }: WatchedCopy, signal: AbortSignal): Promise<void> {
+  let [state, isData, reported]: [CopyState?, boolean?, boolean?] = []
+  for (let pauseMs = pause.minMs; reported !== true; ) {
+    await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
+    if (signal.aborted) return
+    const check = async (place: CopyPlace): Promise<void> => {
+      const startMs = performance.now()
+      if (state !== undefined && (await isUnchanged(place, state))) isData = false
+      else {
+        // A merge may have changed the copy since the state was read.
+        state = await stateOf(place)
+        isData = isMeantForData(source, new Map(state.base)) || !(await isUnchanged(place, state))
+      }
+      pauseMs = Math.min(pause.maxMs, Math.max(pause.minMs, pause.factor * (performance.now() - startMs)))
+    }
+    // If the engine is away, the last report stands.
+    const isRead =
+      isData === true ||
+      (await open(check).then(
+        () => true,
+        () => false,
+      ))
+    if (signal.aborted) return
+    if (isRead && isData !== reported && (await report(isData === true))) reported = isData
+  }
+}
