@@ -10,6 +10,7 @@ export const usage = `usage: npm run drill -- [--seed N] [--minutes M | --steps 
   --out DIR       where the story and the logs go; default: a temporary directory, and only after a failure
   --release FILE  test this packed release in place of the build
   --as-root       run the peers as root, not with the rights of the containers' unit
+  --pushed        take the app's images from the registry; by default the cluster builds and stores them
   --engine DIR    the engine of h3, from scripts/unpack-engine.sh; default: unpacked below node_modules/.cache
   --simulated     play in the simulated cluster, which needs only Node
   --seeds COUNT   with --simulated: play this many seeds, from --seed on; default 1`
@@ -23,6 +24,7 @@ export interface DrillArguments {
   readonly release: string | undefined
   readonly engine: string | undefined
   readonly asRoot: boolean
+  readonly isPushed: boolean
   readonly isSimulated: boolean
 }
 
@@ -32,9 +34,9 @@ const options = { seed: text, seeds: text, minutes: text, steps: text, out: text
 
 /** Throws an error that says what is wrong. Paths are relative to `cwd`. */
 export function readArguments(args: readonly string[], cwd: string, drawnSeed: number): DrillArguments {
-  const { values } = parseArgs({ args: [...args], options: { ...options, 'as-root': flag, simulated: flag } })
+  const { values } = parseArgs({ args: [...args], options: { ...options, 'as-root': flag, pushed: flag, simulated: flag } })
   const { simulated: isSimulated, 'as-root': asRoot } = values
-  const foreign = isSimulated ? (['minutes', 'out', 'release', 'engine', 'as-root'] as const) : (['seeds'] as const)
+  const foreign = isSimulated ? (['minutes', 'out', 'release', 'engine', 'as-root', 'pushed'] as const) : (['seeds'] as const)
   const misplaced = foreign.find((name) => values[name])
   if (misplaced !== undefined) throw new Error(`--${misplaced} ${isSimulated ? 'cannot be used with' : 'needs'} --simulated`)
   if (values.steps !== undefined && values.minutes !== undefined) throw new Error('give --minutes or --steps, not both')
@@ -61,6 +63,7 @@ export function readArguments(args: readonly string[], cwd: string, drawnSeed: n
     release: path(values.release),
     engine: path(values.engine),
     asRoot,
+    isPushed: values.pushed,
     isSimulated,
   }
 }

@@ -15,7 +15,8 @@ t.setTimeout(timeout)
 
 t.test('the shop keeps its five promises through the fixed steps', { skip, timeout }, async (t) => {
   const main = fileURLToPath(new URL('main.js', import.meta.url))
-  const flags = ['--steps', join(projectDir, 'test', 'drill', 'ci.steps'), '--engine', dirname(dockerd ?? '')]
+  // Builds would add to CI's longest test, and test/system/travel proves them.
+  const flags = ['--pushed', '--steps', join(projectDir, 'test', 'drill', 'ci.steps'), '--engine', dirname(dockerd ?? '')]
   const drill = spawn(process.execPath, [main, ...flags])
   const [story, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])
   t.equal(code, 0, 'the drill exits 0', { story: `${story.slice(-6_000)}${errors}` })

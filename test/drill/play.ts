@@ -9,7 +9,7 @@ import { playFault } from './operator/faults.js'
 import { Operator } from './operator/operator.js'
 import { found, restore, upgrade } from './operator/renewals.js'
 import type { Site } from './site/site.js'
-import { type Action, formatStep, type HostName, isFault, type Step, secondsBeforeRejoin } from './steps.js'
+import { type Action, formatStep, type HostName, hostAfter, isFault, type Step, secondsBeforeRejoin } from './steps.js'
 import { BrokenPromise, type Story } from './story.js'
 
 export class Year {
@@ -21,7 +21,11 @@ export class Year {
   /** The number of reports when the shop was first calm after the last fault. */
   #reportsAfterFaults: number | undefined
 
-  constructor(site: Site, story: Story) {
+  readonly #builds: boolean
+
+  /** @param builds The cluster builds the app, unless the year begins on the previous release. */
+  constructor(site: Site, story: Story, { builds }: { readonly builds: boolean }) {
+    this.#builds = builds
     this.#site = site
     this.#story = story
     this.judge = new Judge(site.hosts, story)
@@ -47,12 +51,17 @@ export class Year {
     const [site, story] = [this.#site, this.#story]
     story.tell('the shop opens')
     const images = await site.open()
-    const operator = new Operator({ site, story, images, judge: this.judge }, await images.release('v0', 'good'))
+    const pushed = this.#builds && !isOnPreviousRelease ? undefined : await images.release('v0', 'good')
+    const operator = new Operator({ site, story, images, judge: this.judge }, pushed)
     for (const host of site.hosts) host.release = isOnPreviousRelease ? 'previous' : 'current'
     site.host('h2').keepsTasks = true
     await found(operator)
-    await deployGood(operator, operator.shop, { isTroubled: false, quietHosts: site.hosts, hostOf: () => operator.desk })
+    await deployGood(operator, operator.shop, this.#calmScene(operator))
     return operator
+  }
+
+  #calmScene(operator: Operator): Scene {
+    return { isTroubled: false, losesDisk: false, quietHosts: this.#site.hosts, hostOf: () => operator.desk }
   }
 
   async #playStep(operator: Operator, step: Step): Promise<void> {
@@ -61,10 +70,14 @@ export class Year {
     const scene = await this.#setScene(operator, meanwhile === undefined ? [action] : [action, meanwhile.action])
     this.judge.holdsSocketsSinceMs = holdsSockets(action) ? performance.now() : undefined
     operator.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
+    operator.needsRegistry = meanwhile?.action.kind === 'registry-away'
     const second = meanwhile && sleep(meanwhile.afterSeconds * 1_000).then(() => playFault(operator, meanwhile.action, scene))
     const [followUp] = await Promise.all([playAction(operator, action, scene), second])
     await operator.waitForCluster()
     await followUp?.()
+    // Two destroyed disks may have held both copies of an image. The operator builds one to run, and one to roll back to.
+    for (let left = operator.builds && operator.rejoinAfterMs > 0 ? 2 : 0; left > 0; left--)
+      await playChange(operator, { kind: 'deploy', version: 'good' }, this.#calmScene(operator))
     if (scene.isTroubled || ['drain', 'restore', 'upgrade'].includes(action.kind)) this.#reportsAfterFaults = undefined
     await this.#settle(operator)
   }
@@ -74,13 +87,14 @@ export class Year {
     const { hosts } = this.#site
     const { order, cart } = this.judge.data.homes
     const status = await operator.read<{ leaderName?: HostName }>('status')
-    const roles: Record<string, HostName | undefined> = { db: order, cache: cart, leader: status?.leaderName }
+    const receiver = hostAfter(actions.some((each) => each.kind === 'move' && each.service === 'cache') ? cart : order)
+    const roles: Record<string, HostName | undefined> = { db: order, cache: cart, leader: status?.leaderName, receiver }
     const hostOf: Scene['hostOf'] = (target) => this.#site.host(roles[target] ?? (target in roles ? 'h1' : (target as HostName)))
     const faults = actions.filter(isFault)
     const quietHosts = hosts.filter((host) => !faults.some((fault) => 'host' in fault && hostOf(fault.host) === host))
     operator.desk = quietHosts[this.played.length % quietHosts.length] ?? operator.desk
     this.#story.tell(`  ${roles.leader} leads, db is on ${order}, cache is on ${cart}`)
-    return { isTroubled: faults.length > 0, quietHosts, hostOf }
+    return { isTroubled: faults.length > 0, losesDisk: faults.some(({ kind }) => kind === 'reinstall'), quietHosts, hostOf }
   }
 
   /** Waits until exactly the wanted containers run and every client is served, and then audits the data. */

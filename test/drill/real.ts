@@ -26,7 +26,7 @@ export async function playReal(asked: DrillArguments): Promise<boolean> {
   execFileSync(join(projectDir, 'scripts', 'unpack-engine.sh'), [engineDir], { stdio: 'inherit' })
   const site = new Site({ lab: isolate(), engineDir, archive, asRoot })
   const story = new Story(console.log)
-  const year = new Year(site, story)
+  const year = new Year(site, story, { builds: !asked.isPushed && archive === undefined })
   story.tell(steps === undefined ? `seed ${seed}, ${minutes} minutes` : `${steps.length} given steps`)
   const failure = await year.play(steps?.values() ?? playable(seed), steps ? Infinity : minutes * 60_000).then(
     () => undefined,
@@ -52,12 +52,12 @@ function* playable(seed: number): Generator<Step> {
   for (const step of drawYear(seed)) if (step.action.kind !== 'upgrade' || existsSync(previousArchive)) yield step
 }
 
-function flagsOf({ release, asRoot }: DrillArguments): string {
-  return `${release === undefined ? '' : `--release ${release} `}${asRoot ? '--as-root ' : ''}`
+function flagsOf({ release, asRoot, isPushed }: DrillArguments): string {
+  return `${release === undefined ? '' : `--release ${release} `}${asRoot ? '--as-root ' : ''}${isPushed ? '--pushed ' : ''}`
 }
 
 /** What each host shows of the cluster and of its containers. */
-const inquiry = `for words in 'node ls' 'service ls' 'task ls' 'volume ls' events; do echo "$ skein $words"; skein $words --wide --timeout 5s; done
+const inquiry = `for words in 'node ls' 'service ls' 'task ls' 'volume ls' 'volume transfers' 'image ls' events; do echo "$ skein $words"; skein $words --wide --timeout 5s; done
 for id in $(timeout 5 docker ps -aq); do docker inspect -f '== {{.Name}} {{.State.Status}}' $id; docker logs -t --tail 60 $id; done`
 
 async function keepLogs({ hosts }: Site, story: Story, out: string): Promise<void> {

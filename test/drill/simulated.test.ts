@@ -1,9 +1,10 @@
 import t, { type Test } from 'tap'
 import type { Admission } from '../../lib/drivers/engine-store.js'
+import { Engines } from '../../lib/manager/engines/engines.js'
 import { ControlServer } from '../../lib/manager/index.js'
 import { Store } from '../../lib/store/index.js'
 import { shrink, simulate, yearOf } from './simulated/index.js'
-import { formatStep, kinds, parseSteps, type Step, undrawnKinds } from './steps.js'
+import { formatStep, kinds, parseSteps, type Step } from './steps.js'
 
 function textOf(steps: readonly Step[]): string {
   return steps.map(formatStep).join('; ')
@@ -23,10 +24,15 @@ async function promiseBrokenBy(steps: string, seed = 1): Promise<string | undefi
   return (await simulate({ seed, steps: parseSteps(steps) })).broken?.promise
 }
 
-t.test('the 200 seeds of simulated/seeds-*.test.ts meet every kind of step that seeds draw', async (t) => {
-  const steps = Array.from({ length: 200 }, (_, at) => yearOf(at + 1)).flat()
-  t.same([...new Set(steps.map(({ action }) => action.kind))].sort(), kinds.filter((kind) => !undrawnKinds.includes(kind)).sort())
-})
+t.test(
+  'the 200 seeds of simulated/seeds-*.test.ts meet every kind of step, and moves that lose their source, target or leader',
+  async (t) => {
+    const steps = Array.from({ length: 200 }, (_, at) => yearOf(at + 1)).flat()
+    t.same([...new Set(steps.map(({ action }) => action.kind))].sort(), kinds.toSorted())
+    for (const host of ['db', 'receiver', 'leader'])
+      t.match(textOf(steps), new RegExp(`move db \\+ \\ds (power-cut|reinstall) ${host}`))
+  },
+)
 
 t.test('a seed tells the same story twice, and another seed tells another', async (t) => {
   const steps = parseSteps('upgrade; deploy slow + 3s power-cut leader 20s; backup; reinstall db; restore')
@@ -50,6 +56,17 @@ t.test('a leader that admits any data breaks the promise of data, and the year s
   const year = 'run-job; restart-engine h1 + 2s reinstall db; scale 3'
   t.equal(await promiseBrokenBy(year), 'data')
   t.equal(textOf(await shrink(1, parseSteps(year))), 'reinstall db')
+})
+
+t.test('a leader that skips the last pass of a move breaks the promise of data', async (t) => {
+  const { ask } = Engines.prototype
+  t.teardown(() => Object.assign(Engines.prototype, { ask }))
+  let passes = 0
+  Engines.prototype.ask = async function (this: Engines, ...call: Parameters<typeof ask>) {
+    if (call[1] === 'startPass' && ++passes > 1) return null
+    return call[1] === 'readPass' && passes > 1 ? { doneBytes: 0, totalBytes: 0, changedBytes: 0 } : await ask.apply(this, call)
+  } as typeof ask
+  t.equal(await promiseBrokenBy('move db'), 'data')
 })
 
 t.test('a leader that hides tasks from a drain breaks the promise of truth', async (t) => {

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { readArguments } from './arguments.js'
-import { formatStep, kinds, parseSteps, type Step, undrawnKinds } from './steps.js'
+import { formatStep, kinds, parseSteps, type Step } from './steps.js'
 import { drawYear } from './year.js'
 
 function firstSteps(seed: number, count: number): Step[] {
@@ -13,10 +13,7 @@ t.test('a seed always draws the same year, and twenty seeds draw every kind', as
   t.strictSame(firstSteps(7, 30), firstSteps(7, 30))
   t.strictNotSame(firstSteps(7, 30), firstSteps(8, 30))
   const steps = Array.from({ length: 20 }, (_, seed) => firstSteps(seed, 12)).flat()
-  t.same(
-    [...new Set(steps.map(({ action }) => action.kind))].sort(),
-    kinds.filter((kind) => !undrawnKinds.includes(kind)).toSorted(),
-  )
+  t.same([...new Set(steps.map(({ action }) => action.kind))].sort(), kinds.toSorted())
   t.ok(steps.some(({ meanwhile }) => meanwhile !== undefined))
 })
 
@@ -31,7 +28,7 @@ t.test('a wrong step is refused with its number and what was expected', async (t
   for (const [text, message] of [
     ['backup; explode', /^step 2, "explode": expected one of deploy, /],
     ['deploy', /expected deploy good\|crashing\|never-healthy\|slow\|faulty$/],
-    ['power-cut h4 5s', /expected power-cut h1\|h2\|h3\|leader\|db\|cache /],
+    ['power-cut h4 5s', /expected power-cut h1\|h2\|h3\|leader\|db\|cache\|receiver /],
     ['power-cut h1 5', /expected power-cut/],
     ['scale 0', /expected scale/],
     ['backup now', /expected backup$/],

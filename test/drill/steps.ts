@@ -8,8 +8,15 @@ export const hostNames = ['h1', 'h2', 'h3'] as const
 export type HostName = (typeof hostNames)[number]
 
 /** `db` and `cache` are the hosts with that service's data. A role is looked up when its step begins. */
-export const targets = [...hostNames, 'leader', 'db', 'cache'] as const
+export const usualTargets = [...hostNames, 'leader', 'db', 'cache'] as const
+/** `receiver` is the host to which the step moves data, or would move the database. */
+const targets = [...usualTargets, 'receiver'] as const
 export type Target = (typeof targets)[number]
+
+/** Where a move takes the data. */
+export function hostAfter(host: HostName = 'h1'): HostName {
+  return hostNames[(hostNames.indexOf(host) + 1) % hostNames.length] as HostName
+}
 
 /** A `slow` version is good, but takes long to become healthy. A `faulty` one is healthy, fails requests, and comes as a canary. */
 export const versions = ['good', 'crashing', 'never-healthy', 'slow', 'faulty'] as const
@@ -108,9 +115,6 @@ type Words = Readonly<Record<string, readonly string[] | RegExp>>
 const wordsByKind = new Map<string, Words>(Object.entries({ ...changeWords, ...faultWords, restore: {}, upgrade: {} }))
 
 export const kinds = [...wordsByKind.keys()]
-
-/** Only lists of steps name these, because the simulated cluster has no files to copy. */
-export const undrawnKinds: readonly string[] = ['move', 'restore-copy']
 
 export function isFault(action: Action): action is Fault {
   return action.kind in faultWords

@@ -1,6 +1,6 @@
 /** Draws the steps of a seed. */
 import { createHash } from 'node:crypto'
-import { type Change, type Fault, type Step, targets } from './steps.js'
+import { type Change, type Fault, type Step, usualTargets as targets } from './steps.js'
 
 /** An endless list that depends on the seed alone. A third of the years begin with the upgrade. */
 export function* drawYear(seed: number): Generator<Step, never> {
@@ -11,10 +11,20 @@ export function* drawYear(seed: number): Generator<Step, never> {
   for (;;) {
     const share = dice.below(100)
     if (share < 4) yield { action: { kind: 'restore' } }
-    else if (share < 38) yield { action: change() }
+    else if (share < 10) yield troubledMove(dice)
+    else if (share < 40) yield { action: change() }
     else if (share < 58) yield { action: fault() }
     else yield { action: share < 86 ? change() : fault(), meanwhile: { afterSeconds: dice.below(9), action: second() } }
   }
+}
+
+/** A move that loses its source, its target or the leader. */
+function troubledMove(dice: Dice): Step {
+  const service = dice.pick(['db', 'db', 'cache'])
+  const [host, seconds] = [dice.pick([service, 'receiver', 'leader']), outage(dice)]
+  const kind = dice.pick(['power-cut', 'power-cut', 'cut-cable', 'reinstall'])
+  const action: Fault = kind === 'reinstall' ? { kind, host } : { kind, host, seconds }
+  return { action: { kind: 'move', service }, meanwhile: { afterSeconds: dice.below(9), action } }
 }
 
 type Card<T> = (dice: Dice) => T
@@ -34,6 +44,8 @@ const changes: readonly Card<Change>[] = [
   (dice) => ({ kind: 'pause', seconds: 1 + dice.below(10) }),
   (dice) => ({ kind: 'scale', replicas: 2 + dice.below(3) }),
   (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outage(dice) }),
+  (dice) => ({ kind: 'move', service: dice.pick(['db', 'cache']) }),
+  () => ({ kind: 'restore-copy' }),
   () => ({ kind: 'run-job' }),
   () => ({ kind: 'tenant' }),
   () => ({ kind: 'backup' }),

@@ -39,7 +39,7 @@ export async function packLayer(files: Files, scratchDir: string): Promise<Buffe
   }
 }
 
-async function place(path: string, entry: Entry): Promise<void> {
+export async function place(path: string, entry: Entry): Promise<void> {
   await mkdir(dirname(path), { recursive: true })
   if ('copy' in entry) return cp(entry.copy, path, { recursive: true, dereference: true })
   if ('text' in entry) return writeFile(path, entry.text, { mode: entry.mode ?? 0o644 })

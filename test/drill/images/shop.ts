@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'yaml'
 import { projectDir } from '../site/software.js'
-import type { Files } from './layer.js'
+import { type Files, place } from './layer.js'
 import { node } from './node.js'
 import type { Settings } from './registry.js'
 
@@ -77,6 +77,16 @@ export function releaseOf(name: string, behaviour: Behaviour): { files: Files; s
     files: { ...files, '/app/prelude.mjs': { text: preludes[behaviour] } },
     settings: { ...settings, Cmd: ['node', '--import', './prelude.mjs', 'server.mjs'] },
   }
+}
+
+/** Makes a checkout build this release. The stand-in of `node` has no npm, so the Dockerfile copies the packages instead. */
+export async function writeSources(name: string, behaviour: Behaviour, dir: string): Promise<void> {
+  const { files, settings } = releaseOf(name, behaviour)
+  const steps = readFileSync(join(example, 'Dockerfile'), 'utf8').replace(/^RUN npm .*/m, 'COPY packages node_modules')
+  const Dockerfile = { text: steps.replace(/^CMD .*/m, `CMD ${JSON.stringify(settings.Cmd)}`) }
+  const hasPackages = existsSync(join(dir, 'packages'))
+  for (const [path, entry] of Object.entries({ ...(hasPackages ? {} : appFiles()), ...files, '/app/Dockerfile': Dockerfile }))
+    await place(join(dir, path.replace('/app/', '').replace(/^node_modules/, 'packages')), entry)
 }
 
 /** Leaves out the packages in the directory's own node_modules, which are copied with it. */

@@ -9,8 +9,14 @@ export const withPassphrase = { env: { SKEIN_PASSPHRASE: 'a bad year' } }
 
 export async function saveCluster(operator: Operator): Promise<Output> {
   const { shop, earlierApps, desk } = operator
-  const output = await operator.skein(['backup', backupFile], withPassphrase)
-  if (output.code === 0) operator.backup = { bytes: readFileSync(desk.pathOf(backupFile)), shop, earlierApps: [...earlierApps] }
+  const output = await operator.skein(['backup', backupFile, ...(operator.builds ? ['--images'] : [])], withPassphrase)
+  if (output.code === 0)
+    operator.backup = {
+      bytes: readFileSync(desk.pathOf(backupFile)),
+      shop,
+      earlierApps: [...earlierApps],
+      built: [...operator.built],
+    }
   return output
 }
 

@@ -19,6 +19,8 @@ import { hostTenant } from './tenant.js'
 export interface Scene {
   /** A fault overlaps the change. It may make a command fail, but never lie. */
   readonly isTroubled: boolean
+  /** A fault of the step destroys a disk. */
+  readonly losesDisk: boolean
   /** The hosts that no fault of the step touches. */
   readonly quietHosts: readonly Host[]
   hostOf(target: Target): Host
@@ -60,9 +62,13 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
     case 'drain':
       return drain(operator, scene.hostOf(change.host), change.seconds, scene)
     case 'move':
-      return void expectSuccess(await moveData(operator, change.service), scene)
-    case 'restore-copy':
-      return void expectSuccess(await restoreCopy(operator), scene)
+    case 'restore-copy': {
+      const { output, followUp } = await (change.kind === 'move'
+        ? moveData(operator, change.service)
+        : restoreCopy(operator, scene))
+      expectSuccess(output, scene)
+      return followUp
+    }
     case 'run-job':
       return runJob(operator, scene)
     case 'tenant':

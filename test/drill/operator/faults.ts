@@ -4,7 +4,7 @@ import type { Host } from '../site/host.js'
 import type { Fault } from '../steps.js'
 import type { Scene } from './changes.js'
 import type { Operator } from './operator.js'
-import { rejoin, replaceData } from './remedies.js'
+import { rejoin, replaceData, waitForData } from './remedies.js'
 
 /** A host is switched and restarted by one fault at a time. Its cable and its disk can fail during any of them. */
 const turns = new WeakMap<Host, Promise<unknown>>()
@@ -67,7 +67,7 @@ async function powerCycle(host: Host, outage: () => Promise<void>): Promise<void
 }
 
 async function reinstall(operator: Operator, host: Host): Promise<void> {
-  const { homes, ledgers } = operator.judge.data
+  const { homes, targets, ledgers } = operator.judge.data
   await host.cutPower()
   const lost = (['order', 'cart'] as const).filter((errand) => homes[errand] === host.name)
   for (const errand of lost) ledgers[errand].isLost = true
@@ -76,6 +76,8 @@ async function reinstall(operator: Operator, host: Host): Promise<void> {
   await host.switchOn()
   await rejoin(operator, host)
   await replaceData(operator, lost)
+  // A move may have switched to this host before its task ran here.
+  for (const errand of ['order', 'cart'] as const) if (targets[errand] === host.name) await waitForData(operator, errand)
 }
 
 /** `--keep-tasks` is a flag of the start. Where the running peer has the other setting, a first restart changes it. */

@@ -1,41 +1,67 @@
 /** Moves and restores the shop's data while customers order. */
 import type { Output } from '../site/boot.js'
-import { hostNames } from '../steps.js'
+import { hostAfter } from '../steps.js'
+import { saveCluster } from './backups.js'
 import type { Operator } from './operator.js'
+import { shopDir } from './shop.js'
 
 const database = 'shop_db-data'
 
-export async function moveData(operator: Operator, service: 'db' | 'cache'): Promise<Output> {
+/** A command that a fault has cut off leaves its transfer running, so the rest waits until the cluster is whole. */
+export interface Transferred {
+  readonly output: Output
+  followUp(): Promise<void>
+}
+
+export async function moveData(operator: Operator, service: 'db' | 'cache'): Promise<Transferred> {
   const { judge } = operator
   const errand = service === 'db' ? 'order' : 'cart'
   const { homes, targets } = judge.data
-  const to = hostNames[(hostNames.indexOf(homes[errand] ?? 'h1') + 1) % hostNames.length] ?? 'h1'
-  const { items = [] } = (await operator.read<{ items: { name: string; services: string[] }[] }>('volume', 'ls')) ?? {}
-  const { name = database } = items.find(({ services }) => services.includes(`shop_${service}`)) ?? {}
-  // A directory that an earlier move has left on the target is in the way.
-  const copies = await operator.read<{ items: { id: string; kind: string }[] }>('volume', 'copies')
-  for (const { id, kind } of copies?.items ?? []) if (kind === 'replaced') await operator.skein(['volume', 'discard', id])
+  const to = hostAfter(homes[errand])
   targets[errand] = to
   const repaired = judge.disturb(service === 'db' ? 'database' : 'cache')
-  const output = await operator.skein(['volume', 'move', name, '--to', to])
-  repaired()
-  if (output.code === 0)
+  const output = await operator.skein(['volume', 'move', service === 'db' ? database : `${shopDir}/data`, '--to', to])
+  if (output.code === 0) {
+    repaired()
     await operator.waitUntil(`${service} runs on ${to}`, () => (homes[errand] === to ? undefined : 'it does not'))
-  return output
+  }
+  const followUp = async (): Promise<void> => {
+    await tidyUp(operator)
+    repaired()
+    await operator.waitUntil('the shop answers', () => judge.findUnserved())
+    delete targets[errand]
+    // An earlier backup names the data's old node.
+    await saveCluster(operator)
+  }
+  return { output, followUp }
 }
 
-export async function restoreCopy(operator: Operator): Promise<Output> {
+/** A destroyed disk may hold the copy or the database, so only the copy is taken in such a step. */
+export async function restoreCopy(operator: Operator, { losesDisk }: { readonly losesDisk: boolean }): Promise<Transferred> {
   const { judge } = operator
   const ledger = judge.data.ledgers.order
-  const orders = ledger.ids
+  const [orders, home = ''] = [ledger.ids, judge.data.homes.order]
+  const followUp = (): Promise<void> => tidyUp(operator)
   // The pause is too short to fail a request.
   const copied = await operator.skein(['volume', 'copy', database, '--quiet'])
-  if (copied.code !== 0) return copied
+  if (copied.code !== 0 || losesDisk) return { output: copied, followUp }
   ledger.isLost = true
   const repaired = judge.disturb('database')
-  const output = await operator.insist(['volume', 'restore', database, '--force'])
+  const output = await operator.insist(['volume', 'restore', database, '--force', '--to', home])
   repaired()
   ledger.recover(orders)
-  await operator.insist(['volume', 'discard', copied.stdout.trim()])
-  return output
+  return { output, followUp }
+}
+
+/** Waits for the transfers, and deletes the spare copies. A directory that has moved would be in the way of a move back. */
+function tidyUp(operator: Operator): Promise<void> {
+  type Listed = { items: { id: string; kind: string; phase?: string; reason?: string }[] }
+  return operator.waitUntil('no transfer and no spare copy is left', async () => {
+    const transfers = await operator.read<Listed>('volume', 'transfers')
+    const open = transfers?.items.find(({ phase = '' }) => !['done', 'failed', 'cancelled'].includes(phase))
+    if (open !== undefined) return `a ${open.kind} is ${open.phase}: ${open.reason}`
+    const copies = transfers && (await operator.read<Listed>('volume', 'copies'))
+    for (const { id } of copies?.items ?? []) await operator.skein(['volume', 'discard', id])
+    return copies?.items.length === 0 ? undefined : 'a copy is listed'
+  })
 }

@@ -1,6 +1,7 @@
 /** The person who runs the shop: what they remember, and how they type and wait. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ShopImages } from '../images/index.js'
+import { writeSources } from '../images/shop.js'
 import { complaintsOf } from '../judge/candour.js'
 import { shopHost } from '../judge/clients.js'
 import type { Judge } from '../judge/judge.js'
@@ -26,21 +27,31 @@ export class Operator {
   earlierApps: App[] = []
   /** The app's last update may have been rolled back by skein, which then refuses a plain rollback. */
   mayBeRolledBack = false
-  backup: { readonly bytes: Buffer; readonly shop: Shop; readonly earlierApps: readonly App[] } | undefined
+  backup:
+    | { readonly bytes: Buffer; readonly shop: Shop; readonly earlierApps: readonly App[]; readonly built: readonly string[] }
+    | undefined
   /** `orders` were acknowledged before the dump began. */
   dump: { readonly sql: string; readonly orders: readonly string[] } | undefined
   /** A host that this step destroys stays away at least this long. */
   rejoinAfterMs = 0
+  /** The cluster builds the app, and stores its images. Otherwise they come from the registry. */
+  readonly builds: boolean
+  /** The step takes the registry away, so its releases come from there. */
+  needsRegistry = false
+  /** The images that a deploy has built. Another host would build another image of the same files. */
+  built = new Set<string>()
   readonly #images: ShopImages
   #edits = 0
 
-  constructor(parts: { site: Site; judge: Judge; story: Story; images: ShopImages }, firstImage: string) {
+  constructor(parts: { site: Site; judge: Judge; story: Story; images: ShopImages }, pushedImage: string | undefined) {
+    this.builds = pushedImage === undefined
     this.site = parts.site
     this.judge = parts.judge
     this.story = parts.story
     this.#images = parts.images
     this.desk = this.site.host('h1')
-    const app = { release: 'v0', image: firstImage, key: 'key-0', label: 'label-0' }
+    const source = pushedImage === undefined ? builtRelease('v0', 'good') : { release: 'v0', image: pushedImage }
+    const app = { ...source, key: 'key-0', label: 'label-0' }
     this.shop = { app, replicas: 2, names: { app: 'app', web: 'web' }, isWebBroken: false, dbSetting: 0 }
   }
 
@@ -49,10 +60,11 @@ export class Operator {
     return ++this.#edits
   }
 
-  /** Pushes a new image of the app, as a build server does. */
+  /** A new version of the app: its files for the next deploy to build, or an image that a build server has pushed. */
   async release(version: Version): Promise<App> {
     const release = `v${this.nextEdit()}`
-    return { ...this.shop.app, release, image: await this.#images.release(release, version) }
+    if (this.builds && !this.needsRegistry) return { ...this.shop.app, ...builtRelease(release, version) }
+    return { ...this.shop.app, release, build: undefined, image: await this.#images.release(release, version) }
   }
 
   /** Records that `shop` has replaced what ran. */
@@ -63,10 +75,15 @@ export class Operator {
     this.shop = shop
   }
 
-  deploy(shop: Shop, ...flags: readonly string[]): Promise<Output> {
+  async deploy(shop: Shop, ...flags: readonly string[]): Promise<Output> {
+    const { image, build } = shop.app
+    const isBuilding = build !== undefined && !this.built.has(image)
     checkOut(shop, this.desk)
-    const env = { SHOP_IMAGE: shop.app.image, SHOP_HOST: shopHost }
-    return this.skein(['stack', 'deploy', '-c', 'compose.yaml', '--no-build', ...flags, 'shop'], { env, cwd: shopDir })
+    if (isBuilding) await writeSources(shop.app.release, build, this.desk.pathOf(shopDir))
+    const words = ['stack', 'deploy', '-c', 'compose.yaml', ...(isBuilding ? [] : ['--no-build']), ...flags, 'shop']
+    const output = await this.skein(words, { env: { SHOP_IMAGE: image, SHOP_HOST: shopHost }, cwd: shopDir })
+    if (output.code === 0) this.built.add(image)
+    return output
   }
 
   /** Runs a command and tells its end. Of a failure it tells the last words too. */
@@ -123,4 +140,8 @@ export class Operator {
       return reachable === 3 ? undefined : `${reachable} managers are reachable`
     })
   }
+}
+
+function builtRelease(release: string, build: Version): Pick<App, 'release' | 'image' | 'build'> {
+  return { release, image: `shop:${release}`, build }
 }

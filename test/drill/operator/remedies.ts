@@ -50,7 +50,7 @@ export async function replaceData(operator: Operator, lost: readonly Stored[]): 
 
 type Stored = 'order' | 'cart'
 
-/** Waits until the database or the cache runs, and runs the `volume bind` that skein names. Only destroyed data gets `--empty`. */
+/** Waits until the database or the cache runs, and runs the `volume bind` or the way back that skein names. Only destroyed data gets `--empty`. */
 export async function waitForData(operator: Operator, errand: Stored): Promise<void> {
   const { data } = operator.judge
   const { isLost } = data.ledgers[errand]
@@ -60,9 +60,12 @@ export async function waitForData(operator: Operator, errand: Stored): Promise<v
     if ((await runningOn(operator.site.hosts)).some((each) => each.service === service)) return undefined
     if (isAdvised) return 'the remedy did not help'
     const advice = (await operator.desk.run(['skein', 'task', 'why', `shop_${service}.1`, '--wide'])).stdout
-    const command = commandsIn(advice, 'volume bind').find(
-      (words) => words.includes('--empty') === isLost && words.includes('shop_db-data') === (service === 'db'),
-    )
+    const [back] = isLost ? [] : commandsIn(advice, 'volume move')
+    const command =
+      back ??
+      commandsIn(advice, 'volume bind').find(
+        (words) => words.includes('--empty') === isLost && words.includes('shop_db-data') === (service === 'db'),
+      )
     if (command === undefined) return advice
     operator.story.tell(`    skein says: ${advice.split('\n')[0]}`)
     if (isLost && service === 'db') data.acceptEmptyDatabase()

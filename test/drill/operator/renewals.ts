@@ -60,6 +60,7 @@ export async function restore(operator: Operator): Promise<void> {
   const { code } = await operator.skein(words, { ...withPassphrase, asPeer: true })
   if (code !== 0) throw new BrokenPromise('truth', `the backup exited 0, but its restore exits ${code}`)
   operator.shop = backup.shop
+  operator.built = new Set(backup.built)
   operator.earlierApps = [...backup.earlierApps]
   operator.mayBeRolledBack = true
   await found(operator)

@@ -6,6 +6,7 @@ import { parse, stringify } from 'yaml'
 import { canaryHost } from '../images/shop.js'
 import type { Host } from '../site/host.js'
 import { projectDir } from '../site/software.js'
+import type { Version } from '../steps.js'
 
 export const shopDir = '/srv/shop'
 const example = join(projectDir, 'examples', 'shop')
@@ -13,6 +14,8 @@ const example = join(projectDir, 'examples', 'shop')
 export interface App {
   readonly release: string
   readonly image: string
+  /** How the release behaves, if the cluster builds it. */
+  readonly build?: Version | undefined
   /** The content of the secret `receipt_key`. */
   readonly key: string
   readonly label: string

@@ -6,6 +6,7 @@ import type { Change } from '../steps.js'
 import { isRunning } from './engine.js'
 import { backupKey } from './founding.js'
 import { judgeCommand } from './judge-truth.js'
+import { moveData, restoreCopy } from './moves.js'
 import type { Operator } from './operator.js'
 import { type Server, tagOf } from './programs.js'
 import { type Files, otherName, stackOf, type Wanted } from './shop.js'
@@ -41,8 +42,9 @@ export async function change(operator: Operator, action: Change): Promise<void> 
     case 'drain':
       return await world.judge.service.outage(() => drain(operator, action))
     case 'move':
+      return await moveData(operator, action.service)
     case 'restore-copy':
-      throw new Error(`${action.kind} needs real engines; test/orchestrator/volumes simulates moves`)
+      return await restoreCopy(operator)
     case 'run-job':
       return await runJob(operator)
     case 'tenant':

@@ -11,6 +11,7 @@ import { type Container, isRunning } from './engine.js'
 import { engineStoreOf } from './engine-store.js'
 import type { Host } from './host.js'
 import { programOf } from './programs.js'
+import { dataCallsOf, type TransferParts } from './transfers.js'
 import { unitOf } from './unit.js'
 import type { World } from './world.js'
 
@@ -25,13 +26,19 @@ export class PretendedDriver implements RuntimeDriver {
   /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
   readonly #tasks = new Set<string>()
 
-  constructor(world: World, host: Host, clock: Clock, leader: EngineStoreHost) {
+  constructor(world: World, host: Host, clock: Clock, leader: EngineStoreHost, confirm: TransferParts['confirm']) {
     this.#world = world
     this.#host = host
     this.#clock = clock
     this.#leader = leader
     this.#isOld = host.release === 'previous'
-    this.store = engineStoreOf(world, host.engine, leader)
+    const fetchImage: TransferParts['fetchImage'] = ({ spec }, signal) =>
+      this.#pull(spec.image ?? '', signal).then(
+        () => null,
+        (error: Error) => Promise.reject(new SkeinError('ERR_SKEIN_TASK_REJECTED', error.message, { task: '' })),
+      )
+    const data = dataCallsOf(world, host, { ...leader, clock, confirm, fetchImage })
+    this.store = { ...engineStoreOf(world, host.engine, leader), data: async () => data }
   }
 
   attach({ statusChanged }: DriverHost): void {

@@ -1,5 +1,6 @@
 /** A pretended container engine with its images and data. It outlives the peer, and the judge looks at it. */
 import { type Deferred, deferred } from '../../../lib/base/deferred.js'
+import type { HostName } from '../steps.js'
 import { behaviourOf, type Program } from './programs.js'
 import type { World } from './world.js'
 
@@ -9,6 +10,8 @@ export interface Data {
   /** The cluster whose task created the volume. Release 0.4.0 notes none. */
   readonly cluster: string | undefined
   isEmpty: boolean
+  /** Stands for the content. A container changes it when it starts and when it ends, and a copy has the same. */
+  content: number
 }
 
 export interface Container {
@@ -28,7 +31,7 @@ export function isRunning({ state }: Container): boolean {
 }
 
 export class Engine {
-  readonly host: string
+  readonly host: HostName
   readonly containers = new Set<Container>()
   readonly images = new Set<string>()
   readonly data = new Map<string, Data>()
@@ -36,7 +39,7 @@ export class Engine {
   readonly #observers = new Set<() => void>()
   isUp = true
 
-  constructor(world: World, host: string) {
+  constructor(world: World, host: HostName) {
     this.#world = world
     this.host = host
   }
@@ -49,7 +52,7 @@ export class Engine {
   create(facts: Pick<Container, 'task' | 'node' | 'service' | 'program' | 'source'>, cluster: string | undefined): Container {
     const { source } = facts
     if (source !== undefined && !this.data.has(source)) {
-      this.data.set(source, { id: this.#world.serial(), cluster, isEmpty: true })
+      this.data.set(source, { id: this.#world.serial(), cluster, isEmpty: true, content: this.#world.serial() })
       this.#world.tell(`${this.host}: ${source} is created`)
     }
     const container: Container = { ...facts, state: 'created', endedWithEngine: false, exit: deferred<number>() }
@@ -61,7 +64,7 @@ export class Engine {
     const { time, judge } = this.#world
     const data = this.data.get(container.source ?? '')
     if (data !== undefined) judge.data.mounted(this, container, data)
-    if (data !== undefined) data.isEmpty = false
+    this.#write(container)
     this.#enter(container, 'starting', 'starts')
     const { afterMs, outcome } = behaviourOf(container.program, time)
     time.clock.after(afterMs, () => {
@@ -99,8 +102,14 @@ export class Engine {
     for (const changed of [...this.#observers]) changed()
   }
 
+  #write({ source = '' }: Container): void {
+    const data = this.data.get(source)
+    if (data !== undefined) Object.assign(data, { isEmpty: false, content: this.#world.serial() })
+  }
+
   #exit(container: Container, code: number): void {
     if (container.state === 'exited') return
+    this.#write(container)
     this.#enter(container, 'exited', `exits with ${code}`)
     container.exit.resolve(code)
   }

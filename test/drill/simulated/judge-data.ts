@@ -1,10 +1,11 @@
-/** Data: the database and the cache run only on their own data, unless the operator asks otherwise, and never twice. */
+/** Data: the database and the cache run only on their own data or a complete copy of it, unless the operator asks otherwise, and never twice. */
+import type { HostName } from '../steps.js'
 import { type Container, type Data, type Engine, isRunning } from './engine.js'
 import type { Program } from './programs.js'
 import type { World } from './world.js'
 
 interface Home {
-  readonly host: string
+  readonly host: HostName
   readonly data: Data
   isDestroyed: boolean
 }
@@ -25,8 +26,9 @@ export class DataJudge {
   mounted({ host }: Engine, { program: { role } }: Container, data: Data): void {
     const { judge } = this.#world
     const home = this.#homes.get(role) ?? { host, data, isDestroyed: false }
-    this.#homes.set(role, home)
-    if (home.data !== data) judge.breaks('data', `${role} starts on ${host} without its data, which was on ${home.host}`)
+    this.#homes.set(role, home.data === data ? home : { host, data, isDestroyed: false })
+    if (home.data.content !== data.content)
+      judge.breaks('data', `${role} starts on ${host} without its data, which was on ${home.host}`)
     if (this.#world.containers().some((other) => other.program.role === role && isRunning(other)))
       judge.breaks('data', `${role} starts on ${host} while another container of it runs`)
   }

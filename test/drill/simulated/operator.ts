@@ -6,12 +6,13 @@ import {
   formatAction,
   formatStep,
   type HostName,
+  hostAfter,
   isFault,
   type Step,
   secondsBeforeRejoin,
   type Target,
 } from '../steps.js'
-import { change } from './changes.js'
+import { backUp, change } from './changes.js'
 import { inflict } from './faults.js'
 import type { Host } from './host.js'
 import { clusterUnrest, shopUnrest } from './judge-rest.js'
@@ -39,6 +40,10 @@ export class Operator {
   weather: 'calm' | 'stormy' = 'calm'
   /** A host that this step destroys stays away at least this long. */
   rejoinAfterMs = 0
+  losesDisk = false
+  /** What is left of a transfer once the cluster is whole again. */
+  followUp: (() => Promise<void>) | undefined
+  #receiver: HostName = 'h1'
 
   constructor(world: World, spareKeys: PlannedFounder[]) {
     this.world = world
@@ -52,9 +57,18 @@ export class Operator {
     this.world.judge.service.begin(step)
     this.weather = meanwhile === undefined ? 'calm' : 'stormy'
     this.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
+    this.losesDisk = meanwhile?.action.kind === 'reinstall'
+    this.#receiver = hostAfter(this.world.judge.data.homeOf(action.kind === 'move' ? action.service : 'db')?.host)
     const later = meanwhile && this.sleep(meanwhile.afterSeconds * 1_000).then(() => this.#act(meanwhile.action))
     await Promise.all([this.#act(action), later])
     await this.settle()
+    if (this.followUp !== undefined) {
+      await this.followUp()
+      this.followUp = undefined
+      await this.settle()
+      // An earlier backup names the data's old node.
+      await backUp(this)
+    }
     if (this.wanted !== undefined) return
     this.weather = 'calm'
     await this.deploy(this.files)
@@ -97,9 +111,8 @@ export class Operator {
   hostOf(target: Target): Host {
     const { world } = this
     if (target === 'leader') return world.leader ?? world.host('h1')
-    return world.host(
-      target === 'db' || target === 'cache' ? ((world.judge.data.homeOf(target)?.host ?? 'h1') as HostName) : target,
-    )
+    if (target === 'receiver') return world.host(this.#receiver)
+    return world.host(target === 'db' || target === 'cache' ? (world.judge.data.homeOf(target)?.host ?? 'h1') : target)
   }
 
   async #act(action: Action): Promise<void> {
@@ -121,7 +134,8 @@ export class Operator {
     if (name === undefined || home === undefined) return
     this.world.tell(`  | ${why?.text}`)
     if (home.isDestroyed) data.givenUp(role)
-    const line = `volume bind ${name} ${home.host}${home.isDestroyed ? ' --empty' : ''}`
+    const [, back] = home.isDestroyed ? [] : (/`skein (volume move \S+ --back)`/.exec(why?.text ?? '') ?? [])
+    const line = back ?? `volume bind ${name} ${home.host}${home.isDestroyed ? ' --empty' : ''}`
     await judgeCommand(this.world, this.weather, () => this.terminal.run(line), [])
   }
 }

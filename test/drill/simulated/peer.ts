@@ -7,7 +7,7 @@ import { Manager } from '../../../lib/manager/index.js'
 import { ownSoftware } from '../../../lib/model/level.js'
 import type { NodeDescription } from '../../../lib/model/node.js'
 import { OwnCaller } from '../../../lib/peer/local-caller.js'
-import { callEngine, engineStoreHost } from '../../../lib/peer/rpc/engine-calls.js'
+import { callEngine, dataHost, engineStoreHost } from '../../../lib/peer/rpc/engine-calls.js'
 import { callerOver } from './caller.js'
 import { type Directory, raftDir } from './directory.js'
 import { PretendedDriver } from './driver.js'
@@ -59,6 +59,7 @@ export class Peer {
       host,
       clock,
       engineStoreHost(caller, cluster, node, () => host.name),
+      dataHost(caller, node, undefined as never).confirm,
     )
   }
 

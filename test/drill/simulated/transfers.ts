@@ -1,0 +1,90 @@
+/** What a pretended engine does for moves, copies and restores. A pass takes a while, and fails if either end is lost meanwhile. */
+import type { Clock } from '../../../lib/base/clock.js'
+import { messageOf } from '../../../lib/base/errors.js'
+import { pause } from '../../../lib/base/pause.js'
+import type { DataCalls, DataHost, PassReport } from '../../../lib/drivers/engine-data.js'
+import type { EngineStore } from '../../../lib/drivers/engine-store.js'
+import { isPath } from '../../../lib/model/volume.js'
+import type { HostName } from '../steps.js'
+import type { Host } from './host.js'
+import type { World } from './world.js'
+
+type Calls = Awaited<ReturnType<NonNullable<EngineStore['data']>>>
+
+export interface TransferParts extends Pick<DataHost, 'confirm'>, Pick<Calls, 'fetchImage'> {
+  readonly node: string
+  readonly cluster: string
+  readonly clock: Clock
+}
+
+/** By ticket, what an offer leads to. Undefined once the peer that made the offer has ended. */
+const offers = new WeakMap<World, Map<string, () => string | undefined>>()
+
+export function dataCallsOf(world: World, host: Host, { node, cluster, clock, confirm, fetchImage }: TransferParts): Calls {
+  const { engine } = host
+  const offered = offers.get(world) ?? new Map<string, () => string | undefined>()
+  offers.set(world, offered)
+  const passes = new Map<string, { readonly pass: number; readonly ending: AbortController; report: PassReport }>()
+
+  async function copy({ id, pass, from, places: [place] }: DataCalls['startPass'][0], signal: AbortSignal): Promise<void> {
+    if (!(await confirm(id, pass, signal))) throw new Error('the pass is no longer wanted')
+    const sender = world.host(from.address as HostName)
+    const read = (): number => {
+      const data = sender.engine.data.get(offered.get(from.ticket)?.() ?? '')
+      if (data === undefined || !sender.engine.isUp || !world.network.reaches(host.name, sender.name))
+        throw new Error(`${sender.name} does not send`)
+      if (!engine.isUp || host.isFull) throw new Error(`${host.name} cannot write`)
+      return data.content
+    }
+    const [content, source] = [read(), place?.source ?? '']
+    const data = engine.data.get(source) ?? { id: world.serial(), cluster, isEmpty: false, content }
+    // Until the pass ends, the data is neither the old nor the new.
+    engine.data.set(source, Object.assign(data, { content: world.serial() }))
+    await pause(clock, world.time.between(300, 3_000), signal)
+    signal.throwIfAborted()
+    read()
+    data.content = content
+  }
+
+  return {
+    fetchImage,
+    lookAtData: async ({ places }) =>
+      places.map(({ source }) => {
+        const data = engine.data.get(source)
+        if (data === undefined) return { state: 'missing', identity: '' }
+        return { state: isPath(source) && data.isEmpty ? 'empty' : 'data', identity: String(data.id) }
+      }),
+    offerPass: async ({ places: [place] }) => {
+      const [ticket, { peer }] = [String(world.serial()), host]
+      offered.set(ticket, () => (host.peer === peer ? place?.source : undefined))
+      return { node, address: host.name, ticket }
+    },
+    startPass: async (order) => {
+      passes.get(order.id)?.ending.abort()
+      const report: PassReport = { doneBytes: 0, totalBytes: 0 }
+      const running = { pass: order.pass, ending: new AbortController(), report }
+      passes.set(order.id, running)
+      void copy(order, running.ending.signal).then(
+        () => Object.assign(report, { changedBytes: 0 }),
+        (error: unknown) => Object.assign(report, { failure: { why: messageOf(error), isFinal: false } }),
+      )
+      return null
+    },
+    readPass: async ({ id, pass }) => {
+      await pause(clock, 500)
+      const running = passes.get(id)
+      const failure = { why: 'the peer has restarted', isFinal: false }
+      return running?.pass === pass ? { ...running.report } : { doneBytes: 0, totalBytes: 0, failure }
+    },
+    endData: async ({ id }) => {
+      passes.get(id)?.ending.abort()
+      return null
+    },
+    discardData: async ({ id, places }, signal) => {
+      passes.get(id)?.ending.abort()
+      if (await confirm(id, undefined, signal)) for (const { source } of places) engine.data.delete(source)
+      return null
+    },
+    offerUpload: () => Promise.reject(new Error('the shop imports nothing')),
+  }
+}
