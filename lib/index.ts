@@ -73,7 +73,14 @@ export type { StackChange, StackRelease } from './contract/releases.js'
 export type { ServiceVersion } from './contract/rollouts.js'
 export type { Certificate, Certificates, Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'
 export type { Canary, JobStatus, PastRun, Rollout, Service } from './contract/service-state.js'
-export type { ReplaceOptions, SendOptions, SendProgress, ServiceRunOptions, Services } from './contract/services.js'
+export type {
+  ReplaceOptions,
+  SendOptions,
+  SendProgress,
+  ServiceLogOptions,
+  ServiceRunOptions,
+  Services,
+} from './contract/services.js'
 export type {
   DeployOptions,
   DeployResult,

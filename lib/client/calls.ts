@@ -4,8 +4,8 @@ import { headOf, refuseUnknown, sharedOptions, signalOf } from '../contract/call
 import type { ControlCaller, Params, Result, Verb } from '../contract/control.js'
 import type { LogRequest } from '../contract/logs.js'
 import { readParams } from '../contract/read-params.js'
+import type { ServiceLogOptions } from '../contract/services.js'
 import type { Goal } from '../contract/watch.js'
-import type { LogOptions } from '../drivers/driver.js'
 import type { OptionWarnings } from '../model/option-warnings.js'
 import { follow } from './follow/follow.js'
 
@@ -49,11 +49,16 @@ export function callsOver(caller: ControlCaller, clock: Clock, warnings: OptionW
   const logs = (
     name: string,
     which: Pick<LogRequest, 'service' | 'task'>,
-    o: LogOptions | undefined,
+    o: ServiceLogOptions | undefined,
     extra: readonly unknown[],
   ) => {
     warnings.bareNumber(name, o, 'tail', extra)
-    refuseUnknown(name, o, ['follow', 'tail', 'since', 'streams', 'signal'], sharedOptions)
+    refuseUnknown(
+      name,
+      o,
+      ['follow', 'tail', 'since', 'streams', 'signal', ...(which.service === undefined ? [] : ['access'])],
+      sharedOptions,
+    )
     return caller.stream('logs', readParams('logs', logRequest(which, o), name), o?.signal)
   }
   return { caller, clock, warnings, checkWait, call, done, logs }
@@ -70,10 +75,11 @@ export function filterOf<T extends object>(call: string, filter: T): T {
   return filter
 }
 
-function logRequest(which: Pick<LogRequest, 'service' | 'task'>, o: LogOptions = {}): LogRequest {
+function logRequest(which: Pick<LogRequest, 'service' | 'task'>, o: ServiceLogOptions = {}): LogRequest {
   return {
     ...which,
     follow: o.follow ?? false,
+    ...(o.access && { access: true }),
     ...(o.tail !== undefined && { tail: o.tail }),
     ...(o.since && { sinceMs: o.since.getTime() }),
     ...(o.streams && { streams: o.streams }),

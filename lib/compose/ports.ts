@@ -18,6 +18,7 @@ const readKeys = mapOf(
     mode: choiceOf('ingress', 'host'),
     host_ip: readScalar,
     'x-skein-balance': choiceOf('least-busy', 'round-robin', 'source'),
+    'x-skein-proxy-protocol': choiceOf('v1', 'v2'),
   },
   knownPortKeys,
 )
@@ -45,8 +46,13 @@ function readPort(field: Field, findings: Findings): readonly Port[] | undefined
     findings.budget.spend(5 * valueBytes * (ports?.length ?? 0), field)
     return ports
   }
-  const { host_ip: address, 'x-skein-balance': balance, ...rest } = readKeys(field, findings)
-  return [{ ...rest, ...defined({ address, balance }) }]
+  const {
+    host_ip: address,
+    'x-skein-balance': balance,
+    'x-skein-proxy-protocol': proxyProtocol,
+    ...rest
+  } = readKeys(field, findings)
+  return [{ ...rest, ...defined({ address, balance, proxyProtocol }) }]
 }
 
 function readPublished(field: Field, findings: Findings): number | undefined {

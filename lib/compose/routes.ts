@@ -20,6 +20,7 @@ export function routesReader(secrets: PayloadNames): Reader<readonly Route[]> {
     tls: tlsReader(readSecret),
     redirect: readFlag,
     max_body: readMemory,
+    h2c: readFlag,
     ...routeOptionReaders(readSecret),
   })
   return listOf((field, findings): Route => {

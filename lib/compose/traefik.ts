@@ -13,6 +13,7 @@ import { middlewareKinds, Settings, stickyOf } from './traefik-options.js'
 const routerLabel = /^(traefik\.http\.routers\.[^.]+)\./
 const portLabel = /^traefik\.http\.services\.([^.]+)\.loadbalancer\.server\.port$/
 const serviceLabel = /^traefik\.http\.services\.([^.]+)\./
+const knownScheme = /^traefik\.http\.services\.[^.]+\.loadbalancer\.server\.scheme=h2c$/
 const otherKnownLabel =
   /^traefik\.(?:enable|http\.routers\.[^.]+\.(?:rule|service|middlewares|entrypoints|tls|tls\.certresolver|tls\.options)|http\.services\.[^.]+\.loadbalancer\.sticky(?:\.cookie(?:\.(?:name|maxage|secure|httponly|samesite|domain))?)?)$/
 const publicEntryPoints = ['web', 'websecure', 'http', 'https']
@@ -64,8 +65,8 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
     const [uses, obstacle] = [labels.get(`${name}.middlewares`), used(name).find((each) => each.obstacle)?.obstacle]
     if (uses && obstacle) return report(uses.place, `no routes are made, because ${obstacle}; write \`x-skein-routes\``, findings)
   }
-  for (const [name, { place }] of labels)
-    if (!portLabel.test(name) && !otherKnownLabel.test(name) && !isKnownMiddleware(name))
+  for (const [name, { place, value }] of labels)
+    if (!portLabel.test(name) && !otherKnownLabel.test(name) && !isKnownMiddleware(name) && !knownScheme.test(`${name}=${value}`))
       report(place, 'routes do not use this Traefik label; see `x-skein-routes`', findings)
   const reading = { labels, findings, used, count: counter() }
   const routers = withGuardsInherited(withRedirectsRestricted(names.map((name) => readRouter(service, name, reading))))
@@ -119,7 +120,11 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
     const isAcme = labels.has(`${name}.tls.certresolver`) && /^[^*]*[a-z]$/.test(match.host ?? '')
     // Traefik's `PathPrefix` compares text, so its guard for `/admin` also covers `/administrator`.
     const guardPrefix = (hasGuard && /[^/]$/.test(match.path ?? '/')) || undefined
-    return { ...match, ...options, ...defined({ guardPrefix, port, tls: isAcme ? ('acme' as const) : undefined }) }
+    return {
+      ...match,
+      ...options,
+      ...defined({ guardPrefix, port, h2c: speaksH2c(labels, name) || undefined, tls: isAcme ? ('acme' as const) : undefined }),
+    }
   })
   const stripped = withPrefixesStripped(middlewares, routes, count)
   const uses = labels.get(`${name}.middlewares`)
@@ -274,6 +279,12 @@ function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonl
 
 function wantedService(labels: Labels, router: string): string | undefined {
   return labels.get(`${router}.service`)?.value.toLowerCase().replace(/@.*/, '') ?? router.split('.').at(-1)
+}
+
+function speaksH2c(labels: Labels, router: string): boolean {
+  const services = [...labels.keys()].flatMap((name) => /^traefik\.http\.services\.([^.]+)\./.exec(name)?.[1] ?? [])
+  const service = services.find((name) => name === wantedService(labels, router)) ?? services[0]
+  return labels.get(`traefik.http.services.${service}.loadbalancer.server.scheme`)?.value === 'h2c'
 }
 
 /** The port of the Traefik service that the router names, else of its namesake, else the first. */

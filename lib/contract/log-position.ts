@@ -14,6 +14,8 @@ interface Reached {
 
 interface Place {
   readonly task: string
+  /** In an access log, several nodes have lines about one task. */
+  readonly node?: string
   readonly stream: string
   readonly at: Date
 }
@@ -38,9 +40,9 @@ export class LogPosition<Request extends { readonly tail?: number; readonly sinc
   }
 
   /** False for a line that the reader has already received. */
-  isNew({ task, stream, at }: Place): boolean {
+  isNew({ task, node, stream, at }: Place): boolean {
     const atMs = at.getTime()
-    const key = `${task} ${stream}`
+    const key = `${task} ${node} ${stream}`
     const reached = this.#reached.get(key)
     if (reached?.repeats !== undefined) {
       if (atMs < reached.atMs) return false

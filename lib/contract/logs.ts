@@ -7,9 +7,9 @@ import { LogPosition } from './log-position.js'
 import { count, ref } from './schemas.js'
 
 export interface LogLine {
-  /** The task that wrote the line. */
+  /** The task that wrote the line. In an access log, the task that got the request, or '' if none did. */
   readonly task: string
-  /** The node on which the task ran. */
+  /** The node on which the task ran. In an access log, the node that took the request. */
   readonly node: string
   /** The stream to which the task wrote. */
   readonly stream: 'stdout' | 'stderr'
@@ -30,6 +30,8 @@ const logRequest = v.strictObject({
   follow: v.boolean(),
   /** Ends a followed stream when the job in `service` has ended and all its output was sent. */
   untilJobEnds: v.optional(v.boolean()),
+  /** The access log of `service`, instead of its tasks' output. */
+  access: v.optional(v.boolean()),
   tail: v.optional(count),
   sinceMs: v.optional(v.number()),
   streams: v.optional(v.array(v.picklist(['stdout', 'stderr']))),

@@ -25,6 +25,11 @@ export interface ReplaceOptions extends WaitingCall {
   readonly takeFrom?: readonly string[]
 }
 
+export interface ServiceLogOptions extends LogOptions {
+  /** Yields one line of JSON for each request by route, instead of the tasks' output. It needs cluster level 5. Default false. */
+  readonly access?: boolean
+}
+
 export interface ServiceRunOptions extends Call {
   /** Variables that win over the service's own. */
   readonly env?: Readonly<Record<string, string>> | undefined
@@ -132,7 +137,7 @@ export interface Services extends ServiceRollouts {
    * @example
    * for await (const line of cluster.services.logs('web', { tail: 20, follow: true, signal })) console.log(line.task, line.text)
    */
-  logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
+  logs(ref: string, o?: ServiceLogOptions): AsyncIterable<LogLine>
   /**
    * The addresses of the service's running tasks, as known to the leader.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_FORBIDDEN (a worker's key)

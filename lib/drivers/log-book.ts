@@ -73,6 +73,15 @@ export class LogBook {
     return undefined
   }
 
+  /** Adds whole records that already have their time and stream, at most `bytesMax` of them. Never rejects. */
+  async appendRecords(records: Uint8Array): Promise<void> {
+    if (this.#closed) return
+    await this.#segmentFor(records.length)
+      .append(records)
+      ?.catch((error: unknown) => this.#lost(1, error))
+    this.#wake()
+  }
+
   /** Ends the log. Readers that follow it finish. */
   async close(): Promise<void> {
     this.#closed = true

@@ -28,6 +28,8 @@ export interface Route extends RouteOptions {
   readonly redirect?: boolean
   /** Larger request bodies get status 413. Default: no limit. */
   readonly bodyBytesMax?: number
+  /** The task speaks HTTP/2 without TLS, as gRPC servers do. Default false: HTTP/1.1. */
+  readonly h2c?: boolean
 }
 
 export interface ResolvedRoute extends Omit<Route, 'port'> {

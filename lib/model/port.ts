@@ -21,6 +21,8 @@ export interface Port {
   readonly address?: string
   /** How a task is chosen for a connection. 'source' keeps each client address on one task. Default 'least-busy'. */
   readonly balance?: Balance
+  /** Begins each connection to the published TCP port with a PROXY header, which names the client to the task. Default: none. */
+  readonly proxyProtocol?: 'v1' | 'v2'
 }
 
 /** A port with its defaults. The store replaces a `published` of 0 with a free port. */
@@ -32,7 +34,7 @@ export interface ResolvedPort extends Port {
 }
 
 /** What a task knows of a port. Only host mode has `published` and `address`, so that moving an ingress port restarts no task. */
-export type TaskPort = Omit<ResolvedPort, 'mode' | 'balance'>
+export type TaskPort = Omit<ResolvedPort, 'mode' | 'balance' | 'proxyProtocol'>
 
 /** A port of a host. Without `address`, the port is taken on all addresses. */
 export interface PortClaim {

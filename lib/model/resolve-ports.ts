@@ -36,6 +36,7 @@ export function resolvePorts(resolved: ResolvedServiceSpec, given: ServiceSpec['
     for (const each of typeof item === 'string' || typeof item === 'number' ? parsePorts(item, path) : [checkPort(item, path)]) {
       const port = withDefaults(each, resolved.task)
       refuseSameName(ports, port, path)
+      refuseUnproxied(port, path)
       if (port.published) claims.push(newClaim(claims, { ...port, port: port.published }, path))
       if (ports.push(port) > portsMax) throw invalid(path, `expected at most ${portsMax} ports in all; use shorter ranges`, item)
     }
@@ -51,6 +52,11 @@ function withDefaults(port: Port, task: ResolvedServiceSpec['task']): ResolvedPo
   // A process that listens on the published port itself leaves no room there for the peer.
   const isOwn = target !== undefined && target === published && !hasOwnAddress(task)
   return { ...port, ...(published !== undefined && { published }), protocol, mode: isOwn ? 'host' : mode }
+}
+
+function refuseUnproxied({ proxyProtocol, protocol, mode, published }: ResolvedPort, path: string): void {
+  if (proxyProtocol === undefined || (protocol === 'tcp' && mode === 'ingress' && published !== undefined)) return
+  throw invalid(`${path}.proxyProtocol`, 'only a published TCP port in ingress mode can send a PROXY header', proxyProtocol)
 }
 
 function refuseSameName(others: readonly ResolvedPort[], port: ResolvedPort, path: string): void {

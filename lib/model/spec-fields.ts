@@ -339,6 +339,7 @@ const port = {
   mode: { level: 3, change: 'ports', tenant: rules.portMode, schema: oneOf(['ingress', 'host']), default: 'ingress' },
   address: { level: 3, change: 'ports', tenant: true, schema: text(/^[0-9A-Fa-f.:]{2,45}$/, 'an IP address') },
   balance: { level: 3, change: 'keep', tenant: true, schema: oneOf(['least-busy', 'round-robin', 'source']) },
+  proxyProtocol: { level: 5, change: 'keep', tenant: true, schema: oneOf(['v1', 'v2']) },
 } as const satisfies Table<Port>
 
 const route = {
@@ -370,6 +371,7 @@ const route = {
   },
   redirect: { level: 3, change: 'keep', tenant: true, schema: flag() },
   bodyBytesMax: { level: 3, change: 'keep', tenant: true, schema: bytesFrom(0) },
+  h2c: { level: 5, change: 'keep', tenant: true, schema: flag() },
   ...routeOptionFields,
 } as const satisfies Table<Route>
 

@@ -11,6 +11,7 @@ import type { RuntimeDriver } from '../drivers/driver.js'
 import { inlineDriver } from '../drivers/inline/inline-driver.js'
 import { processDriver } from '../drivers/process/process-driver.js'
 import { checkMachines } from '../machines/index.js'
+import { isAddressRange } from '../model/address-ranges.js'
 import { checkLabels, checkNodeName } from '../model/check-node.js'
 import { driverAbilities } from '../model/driver-abilities.js'
 import type { AcmeOptions, HttpPorts } from '../model/http-route.js'
@@ -50,6 +51,8 @@ export interface PeerOptions {
   readonly httpPort?: number
   /** The same for HTTPS. Default 443. */
   readonly httpsPort?: number
+  /** Addresses and CIDR ranges of balancers whose forwarded headers and PROXY protocol this node believes. Default: none. */
+  readonly trustedProxies?: readonly string[]
   /** The authority for routes with `tls: 'acme'`. Give it to every manager. */
   readonly acme?: AcmeOptions
   /** Passes the traffic of services to other nodes without encryption, if they have this option too. Default false. */
@@ -104,6 +107,7 @@ export interface ResolvedPeerOptions {
   readonly datagrams: boolean
   readonly publishAddress: string | undefined
   readonly httpPorts: HttpPorts
+  readonly trustedProxies: readonly string[]
   readonly acme: AcmeOptions | undefined
   readonly trustedNetwork: boolean
   readonly name: string
@@ -190,6 +194,12 @@ const schema = v.strictObject({
   publishAddress: v.optional(v.pipe(v.string(), v.ip('expected an IP address'))),
   httpPort: v.optional(portNumber),
   httpsPort: v.optional(portNumber),
+  trustedProxies: v.optional(
+    v.pipe(
+      v.array(v.pipe(v.string(), v.check(isAddressRange, 'expected an IP address, or a range such as 10.0.0.0/8'))),
+      v.maxLength(1_000, 'expected at most 1000 ranges'),
+    ),
+  ),
   acme: v.optional(
     v.strictObject({
       directory: v.pipe(v.string(), v.url('expected the URL of an ACME directory')),
@@ -260,6 +270,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     datagrams: options.listen !== nowhere && (options.datagrams ?? true),
     publishAddress: options.publishAddress,
     httpPorts: { http: options.httpPort ?? 80, https: options.httpsPort ?? 443 },
+    trustedProxies: options.trustedProxies ?? [],
     acme: options.acme,
     trustedNetwork: options.trustedNetwork ?? false,
     name: options.name ?? madeUpName(hostname, random),

@@ -2,7 +2,8 @@ import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { bindTcp } from '../../lib/ingress/bind.js'
 import { Counters } from '../../lib/ingress/proxy/counters.js'
-import { Front, httpLimits } from '../../lib/ingress/proxy/http/front.js'
+import { Front } from '../../lib/ingress/proxy/http/front.js'
+import { httpLimits } from '../../lib/ingress/proxy/http/limits.js'
 import { sendRaw } from '../support/web.js'
 
 const whole = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
@@ -16,12 +17,18 @@ for (const [client, scheme, bytes, limits, counter] of [
   t.test(`a client that ${client} is dropped and counted`, async (t) => {
     const counters = new Counters()
     const front = new Front(
-      { counters, certificateFor: () => undefined, certificateAt: () => undefined, serve: () => undefined },
+      {
+        counters,
+        certificateFor: () => undefined,
+        certificateAt: () => undefined,
+        isTrusted: () => false,
+        serve: () => undefined,
+      },
       { ...httpLimits, ...limits },
     )
     const server = await bindTcp({ port: 0, protocol: 'tcp', address: '127.0.0.1' })
     t.teardown(() => void server.close())
-    server.on('connection', (socket) => front.accept(socket, scheme))
+    server.on('connection', (socket) => void front.accept(socket, scheme))
     await sendRaw('127.0.0.1', (server.address() as AddressInfo).port, bytes)
     t.same(counters.metrics(), { [`skein_ingress_${counter}_total`]: 1 })
   })

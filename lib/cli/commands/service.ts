@@ -76,7 +76,9 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Fla
   add('rm <service...>', 'remove services, and wait until their processes have ended')
     .option('-d, --detach', 'do not wait')
     .action(act(remove))
-  addLogOptions(add('logs <service>', 'what its tasks have written')).action(act(logs))
+  addLogOptions(add('logs <service>', 'what its tasks have written'))
+    .option('--access', 'the requests by route instead, one line of JSON each')
+    .action(act(logs))
 }
 
 const replaceHelp = `
@@ -210,13 +212,13 @@ async function remove(session: Session, refs: readonly string[], { detach = fals
   })
 }
 
-async function logs(session: Session, ref: string, flags: LogFlags): Promise<ExitCode> {
-  const options = logOptions(session, flags)
+async function logs(session: Session, ref: string, flags: LogFlags & { readonly access?: true }): Promise<ExitCode> {
+  const options = { ...logOptions(session, flags), ...(flags.access && { access: true }) }
   const { services } = await session.cluster()
   const { id, name } = await services.get(ref, session.call)
   const nameOf = (task: string): string => {
     const parts = parseTaskId(task)
-    return parts === undefined ? task : `${name}.${parts.slot}`
+    return parts === undefined ? task || name : `${name}.${parts.slot}`
   }
   return printLogs(session, flags, services.logs(id, options), nameOf)
 }

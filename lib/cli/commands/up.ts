@@ -10,7 +10,7 @@ import { allOptions } from '../command.js'
 import { addEngineFlags, type EngineFlags, engineOptions } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { sayFailure } from '../failure.js'
-import { count, duration, hostPort, listenAt, pair } from '../flags.js'
+import { count, duration, gathered, hostPort, listenAt, pair } from '../flags.js'
 import { journalLine, leaderLine } from '../journal.js'
 import { deservesRestart, noRestartHelps } from '../restart.js'
 import { wordsOf } from '../service-spec/setting.js'
@@ -31,6 +31,7 @@ interface UpOptions extends EngineFlags {
   readonly publishAddress?: string
   readonly httpPort?: number
   readonly httpsPort?: number
+  readonly trustedProxy?: readonly string[]
   readonly acmeDirectory?: string
   readonly acmeEmail?: string
   readonly acmeEabKid?: string
@@ -64,6 +65,11 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
     .option('--publish-address <ip>', 'where it opens published ports (default: all addresses)')
     .option('--http-port <port>', 'where it serves HTTP routes; 0 for nowhere (default 80)', count)
     .option('--https-port <port>', 'the same for HTTPS (default 443)', count)
+    .option(
+      '--trusted-proxy <range>',
+      'believe the forwarded headers and PROXY protocol of this address or CIDR range; may be repeated',
+      gathered,
+    )
     .option('--acme-directory <url>', 'order certificates from this authority, and accept its terms')
     .option('--acme-email <address>', 'the contact for that authority')
     .option('--acme-eab-kid <id>', 'the key identifier of an external account at that authority')
@@ -169,6 +175,7 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
     ...(options.publishAddress !== undefined && { publishAddress: options.publishAddress }),
     ...(options.httpPort !== undefined && { httpPort: options.httpPort }),
     ...(options.httpsPort !== undefined && { httpsPort: options.httpsPort }),
+    ...(options.trustedProxy && { trustedProxies: options.trustedProxy.flatMap((list) => list.split(',')) }),
     ...acmeOf(options, world.env),
     ...(options.trustedNetwork && { trustedNetwork: true }),
     ...(options.keepTasks && { keepTasks: true }),

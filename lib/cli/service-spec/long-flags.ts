@@ -43,6 +43,7 @@ const portKeys: Keys = {
   mode: field('mode'),
   address: field('address'),
   balance: field('balance'),
+  'proxy-protocol': field('proxyProtocol'),
 }
 
 const routeKeys: Keys = {
@@ -55,6 +56,7 @@ const routeKeys: Keys = {
   'key-secret': (keySecret, { tls }) => ({ tls: { ...(tls as Fields), keySecret } }),
   redirect: field('redirect', isOn),
   'max-body': field('bodyBytesMax', memoryBytes),
+  h2c: field('h2c', isOn),
   allow: item('allow'),
   deny: item('deny'),
   'redirect-to': field('redirectTo'),
@@ -137,9 +139,17 @@ export function portName({ target, published, name, protocol = 'tcp' }: Port): s
   return `${target ?? published ?? name}/${protocol}`
 }
 
-export function portText({ target, published, address, protocol, mode, name, balance }: Port): string {
+export function portText({ target, published, address, protocol, mode, name, balance, proxyProtocol }: Port): string {
   const numbers = [address, published, target ?? '$PORT'].filter((each) => each !== undefined).join(':')
-  return [protocol === 'udp' ? `${numbers}/udp` : numbers, mode === 'host' && mode, name, balance].filter(Boolean).join(' ')
+  return [
+    protocol === 'udp' ? `${numbers}/udp` : numbers,
+    mode === 'host' && mode,
+    name,
+    balance,
+    proxyProtocol && `proxy-protocol=${proxyProtocol}`,
+  ]
+    .filter(Boolean)
+    .join(' ')
 }
 
 export function mountIn(text: string, { cwd, env }: FlagWorld): Mount {

@@ -9,7 +9,7 @@ import type { Random } from '../../base/random.js'
 import type { ProxyAnswer, ProxyRequest } from '../../contract/peers/proxy.js'
 import type { AssignedTask } from '../../contract/peers/session.js'
 import { Catalog } from '../../discovery/catalog.js'
-import type { Unit } from '../../drivers/driver.js'
+import type { LogOptions, Unit, UnitLogLine } from '../../drivers/driver.js'
 import type { CatalogService, CatalogUpdate } from '../../model/catalog.js'
 import type { HttpPorts } from '../../model/http-route.js'
 import { defaultDrainMs, hasOwnAddress, isReachable } from '../../model/port.js'
@@ -17,9 +17,10 @@ import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Call } from '../channel.js'
 import { type Member, type OtherNodes, otherNodesOf } from '../other-nodes.js'
 import type { LocalTask } from '../proxy/local-tasks.js'
-import type { NodeProxy, PeerCalls, ProxyIdentity } from '../proxy/node-proxy.js'
+import type { NodeProxy, PeerCalls, ProxyIdentity, ProxyMetrics } from '../proxy/node-proxy.js'
 import { type StartedProxy, startProxy } from '../start-proxy.js'
 import { type Ticket, Tickets } from '../tickets.js'
+import { AccessLogs } from './access-logs.js'
 import { type NamesWorld, NodeNames } from './node-names.js'
 import { portInUse, TaskPorts } from './task-ports.js'
 import { watchProxy } from './watchdog.js'
@@ -28,9 +29,12 @@ export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
   readonly identity: ProxyIdentity
   /** The host:port that this peer advertises. */
   address(): string
+  /** Where the access logs are kept. Undefined: in memory. */
+  readonly accessLogDir?: string | undefined
   readonly options: {
     readonly publishAddress: string | undefined
     readonly httpPorts: HttpPorts
+    readonly trustedProxies: readonly string[]
     readonly trustedNetwork: boolean
     readonly logger: Logger
   }
@@ -55,13 +59,14 @@ export class Ingress implements TaskTraffic {
   readonly #world: IngressWorld
   readonly #ports: TaskPorts
   readonly #tickets: Tickets
+  readonly #accessLogs: AccessLogs
   readonly #tasks = new Map<string, LocalTask>()
   /** Aborts when a stopping peer may not wait for connections any longer. */
   readonly #overdue = new AbortController()
   /** Includes proxies that are no longer needed and only finish their connections. */
   readonly #started = new Set<StartedProxy>()
   #proxy: StartedProxy | undefined
-  #metrics: Readonly<Record<string, number>> = {}
+  #metrics: ProxyMetrics = {}
   /** Cached until the membership changes. */
   #silentNodes: ReadonlySet<string> | undefined
   /** The longest drain time of any service so far. It bounds the waits for a whole proxy. */
@@ -72,6 +77,7 @@ export class Ingress implements TaskTraffic {
 
   constructor(world: IngressWorld) {
     this.#world = world
+    this.#accessLogs = new AccessLogs(world.accessLogDir)
     this.#ports = new TaskPorts(world.identity.name, world.random, world.clock)
     this.names = new NodeNames({
       ...world,
@@ -115,6 +121,8 @@ export class Ingress implements TaskTraffic {
   updateCatalog(update: CatalogUpdate): void {
     this.catalog.apply(update)
     this.#send('updateCatalog', update)
+    if (update.isComplete || update.removed.length > 0)
+      void this.#accessLogs.keepOnly((id) => this.catalog.service(id) !== undefined)
     if (update.services.length > 0) this.#followDrainTimes(update.services)
     if (update.services.some((service) => this.#needsProxy(service))) this.#startProxy()
     else this.#retireIfUnused()
@@ -172,6 +180,12 @@ export class Ingress implements TaskTraffic {
     return await this.call('answerLeader', request)
   }
 
+  /** The lines of the requests for a service that this node has taken. */
+  async *accessLog(service: string, options: LogOptions): AsyncGenerator<UnitLogLine> {
+    if (this.#proxy !== undefined) await this.#atMost(servingMs, this.#proxy.call('flushAccessRecords'))
+    if (this.catalog.service(service) !== undefined) yield* this.#accessLogs.read(service, options)
+  }
+
   /** Ends the tunnels of nodes that were removed from the cluster. */
   remove(nodes: readonly string[]): void {
     for (const node of nodes) this.#tickets.revoke(node)
@@ -179,7 +193,7 @@ export class Ingress implements TaskTraffic {
   }
 
   /** As the proxy last reported them, at most a second ago. */
-  metrics(): Readonly<Record<string, number>> {
+  metrics(): ProxyMetrics {
     return this.#metrics
   }
 
@@ -207,6 +221,7 @@ export class Ingress implements TaskTraffic {
     this.names.clients.pool.stop()
     await this.#retire()
     await Promise.all([...this.#started].map(({ ended }) => ended))
+    await this.#accessLogs.close()
     this.#overdue.abort()
   }
 
@@ -244,6 +259,7 @@ export class Ingress implements TaskTraffic {
       proxy.kill()
     })
     this.#send('setHttpPorts', this.#world.options.httpPorts)
+    this.#send('setTrustedProxies', this.#world.options.trustedProxies)
     this.#sendMembers()
     for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
     this.#send('updateCatalog', this.catalog.snapshot())
@@ -255,6 +271,7 @@ export class Ingress implements TaskTraffic {
       fetchTicket: (node, address) => this.#tickets.fetch(node, address),
       warn: (fields, message) => this.#world.options.logger.warn(fields, message),
       taskLeft: (task) => this.names.clients.pool.leave(task),
+      storeAccessRecords: (records) => this.#accessLogs.append(records),
       report: (metrics) => {
         if (isCurrent()) this.#metrics = metrics // a retired proxy may still be finishing its connections
       },

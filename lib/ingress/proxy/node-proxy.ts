@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ProxyAnswer, ProxyRequest } from '../../contract/peers/proxy.js'
 import { Balancer, Catalog } from '../../discovery/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'
+import { addressMatcher } from '../../model/address-ranges.js'
 import type { CatalogUpdate } from '../../model/catalog.js'
 import type { HttpPorts } from '../../model/http-route.js'
 import type { Call } from '../channel.js'
@@ -18,6 +19,7 @@ import { Dialer } from './dialer.js'
 import { Drains } from './drains.js'
 import { HttpRoutes } from './http/http-routes.js'
 import { answerLeader } from './http/leader-requests.js'
+import { type AccessRecords, RequestTrace } from './http/request-trace.js'
 import { Listeners } from './listeners.js'
 import { type LocalTask, LocalTasks } from './local-tasks.js'
 import { LoopbackPorts } from './loopback-ports.js'
@@ -43,13 +45,17 @@ export interface PeerCalls {
   warn(fields: Readonly<Record<string, unknown>>, message: string): void
   /** The app must send this task no more requests. */
   taskLeft(task: string): void
-  report(metrics: Readonly<Record<string, number>>): void
+  report(metrics: ProxyMetrics): void
+  storeAccessRecords(records: AccessRecords): Promise<void>
 }
+
+export type ProxyMetrics = Readonly<Record<string, number | Readonly<Record<string, number>>>>
 
 export class NodeProxy {
   readonly #peer: Call<PeerCalls>
   readonly #context: ProxyContext
   readonly #http: HttpRoutes
+  readonly #trace: RequestTrace
   readonly #tunnels: Tunnels
   readonly #published: PublishedPorts
   readonly #virtual: VirtualNetworks
@@ -59,6 +65,7 @@ export class NodeProxy {
   readonly #ticker = setInterval(() => this.#tick(), 1_000)
   #otherNodes: OtherNodes | undefined
   #reported: unknown
+  #isTrusted = addressMatcher([])
 
   constructor({ cluster, node, name }: ProxyIdentity, peer: Call<PeerCalls>) {
     this.#peer = peer
@@ -78,6 +85,7 @@ export class NodeProxy {
       passages: new OpenConnections(),
       counters,
       warn,
+      isTrusted: (address) => this.#isTrusted(address),
       dialer: new Dialer({ node, catalog, balancer, local, counters, tunnels: this.#tunnels }),
       listeners: new Listeners({ cluster, nodeName: name, counters, warn }),
       publishAddress: () => this.#otherNodes?.publishAddress,
@@ -94,7 +102,8 @@ export class NodeProxy {
       }),
     )
     this.#loopback = new LoopbackPorts(this.#context, (task) => void peer('taskLeft', task).catch(ignore))
-    this.#http = new HttpRoutes(this.#context)
+    this.#trace = new RequestTrace(this.#context, (records) => peer('storeAccessRecords', records))
+    this.#http = new HttpRoutes(this.#context, this.#trace)
     this.#parts = [this.#published, this.#http, this.#virtual, this.#loopback]
   }
 
@@ -160,6 +169,14 @@ export class NodeProxy {
     this.#http.ports = ports
   }
 
+  setTrustedProxies(ranges: readonly string[]): void {
+    this.#isTrusted = addressMatcher(ranges)
+  }
+
+  flushAccessRecords(): Promise<void> {
+    return this.#trace.flush()
+  }
+
   answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
     return answerLeader(this.#context, this.#http, request)
   }
@@ -179,6 +196,7 @@ export class NodeProxy {
     this.#context.listeners.close()
     for (const part of this.#parts) part.finish?.()
     await this.#drains.ofNode()
+    await this.#trace.flush()
     await this.#tunnels.end()
   }
 
@@ -242,9 +260,10 @@ export class NodeProxy {
     this.#reported = metrics
   }
 
-  #metrics(): Readonly<Record<string, number>> {
+  #metrics(): ProxyMetrics {
     return {
       ...this.#context.counters.metrics(),
+      ...this.#trace.metrics(),
       skein_ingress_open_connections: this.#context.listeners.clients.size,
       skein_ingress_tunnels: this.#tunnels.size,
       skein_ingress_pid: process.pid,

@@ -1,10 +1,10 @@
 /** Listens on the ingress ports of all services, and on the host-mode ports that local processes do not open themselves. */
 import { portRefOf } from '../../discovery/index.js'
 import type { CatalogService } from '../../model/catalog.js'
-import { formatClaim, type PortClaim, type TaskPort } from '../../model/port.js'
+import { formatClaim, type Port, type PortClaim, type TaskPort } from '../../model/port.js'
 import type { Destination } from '../destination.js'
 import type { ProxyContext, ProxyPart } from './context.js'
-import { forwardTcp } from './forward-tcp.js'
+import { forwardTcp, forwardWithHeader } from './forward-tcp.js'
 import { forwardUdp } from './forward-udp.js'
 import type { Wanted } from './listeners.js'
 
@@ -16,6 +16,7 @@ export interface Obstacle {
 interface Published {
   readonly claim: PortClaim
   readonly to: Destination
+  readonly proxyProtocol?: Port['proxyProtocol']
 }
 
 const owner = 'published'
@@ -51,7 +52,11 @@ export class PublishedPorts implements ProxyPart {
   #ofService({ id: service, ports }: CatalogService): readonly Published[] {
     return ports
       .filter(({ mode, published }) => mode === 'ingress' && published !== undefined)
-      .map((port) => ({ claim: this.#claimOf(port), to: { service, port: portRefOf(port, ports), balance: port.balance } }))
+      .map((port) => ({
+        claim: this.#claimOf(port),
+        to: { service, port: portRefOf(port, ports), balance: port.balance },
+        proxyProtocol: port.proxyProtocol,
+      }))
   }
 
   #ofLocalTasks(): readonly Published[] {
@@ -66,11 +71,14 @@ export class PublishedPorts implements ProxyPart {
     return { port: published, protocol, address }
   }
 
-  #wanted({ claim, to }: Published): Wanted {
+  #wanted({ claim, to, proxyProtocol }: Published): Wanted {
     return {
       ...claim,
       isShared: to.task === undefined,
-      onConnection: (client) => forwardTcp(this.#context, client, to),
+      onConnection: (client) =>
+        proxyProtocol === undefined
+          ? forwardTcp(this.#context, client, to)
+          : void forwardWithHeader(this.#context, client, to, proxyProtocol),
       onSocket: (socket) => forwardUdp(this.#context, socket, () => this.#published.get(formatClaim(claim))?.to),
     }
   }

@@ -73,3 +73,8 @@ export function reset(stream: Duplex): void {
 
 /** For the `error` event of a stream whose `close` event is handled. */
 export function ignore(): void {}
+
+/** A listener that destroys the stream whose event it gets. */
+export function discard(this: Duplex): void {
+  this.destroy()
+}

@@ -3,10 +3,12 @@
 import { SkeinError } from '../../base/errors.js'
 import type { Params } from '../../contract/control.js'
 import type { LogLine } from '../../contract/logs.js'
+import { levelOf } from '../../model/level.js'
 import type { Sight } from '../../model/namespace.js'
 import { parseTaskId, type Task as TaskRecord } from '../../model/task.js'
 import { findService, findTask } from '../../store/index.js'
 import { within } from '../../store/within.js'
+import { accessLogs } from './access-logs.js'
 import type { StreamContext } from './handlers.js'
 import { mergeLogs } from './merge-logs.js'
 import { presentMode } from './present-mode.js'
@@ -15,6 +17,12 @@ import type { ControlWorld } from './world.js'
 export async function* logs(world: ControlWorld, request: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
   const { signal } = context
   const { store, agentLogs } = world
+  if (request.access) {
+    if (levelOf(store.view().cluster) < 5)
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'access logs need cluster level 5; see skein level show', { what: 'level' })
+    const { id } = findService(within(store.view(), context), request.service ?? '')
+    return yield* accessLogs(world, id, request, signal)
+  }
   const open = (task: string, node: string, stop: AbortSignal) => agentLogs(node, task, request, stop)
   const isComplete = (): boolean => {
     const job = within(store.view(), context).service(request.service ?? '')

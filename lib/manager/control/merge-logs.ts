@@ -17,7 +17,7 @@ export interface LogSources {
 }
 
 /** The buffer size for a slow reader. When the buffer is full, reading from the nodes pauses. */
-const waitingCharsMax = 256 * 1024
+export const waitingCharsMax = 256 * 1024
 /** The size limit of one sorted answer, which is held in memory. */
 const charsMax = 256 * 1024 * 1024
 
@@ -89,15 +89,19 @@ export async function* mergeLogs(
 }
 
 /**
- * Sorts the lines by time. Keeps at most `tail` lines per task, even if a node sends more. Beyond `charsMax`, stops reading and
+ * Sorts the lines by time. Keeps at most `tail` lines per source, even if a node sends more. Beyond `charsMax`, stops reading and
  * adds a notice.
  */
-async function sorted(lines: AsyncIterable<LogLine>, tail = Number.POSITIVE_INFINITY): Promise<readonly LogLine[]> {
-  const byTask = new Map<string, LogLine[]>()
+export async function sorted(
+  lines: AsyncIterable<LogLine>,
+  tail = Number.POSITIVE_INFINITY,
+  sourceOf = (line: LogLine) => line.task,
+): Promise<readonly LogLine[]> {
+  const bySource = new Map<string, LogLine[]>()
   let chars = 0
   for await (const line of lines) {
-    const its = byTask.get(line.task) ?? []
-    byTask.set(line.task, its)
+    const its = bySource.get(sourceOf(line)) ?? []
+    bySource.set(sourceOf(line), its)
     its.push(line)
     chars += sizeOf(line)
     if (its.length > tail) chars -= sizeOf(its.shift() as LogLine)
@@ -105,14 +109,14 @@ async function sorted(lines: AsyncIterable<LogLine>, tail = Number.POSITIVE_INFI
     its.push({ ...line, stream: 'stderr', text: '[skein] more lines than fit into one answer: ask with follow, or for a tail' })
     break
   }
-  return [...byTask.values()].flat().sort((a, b) => a.at.getTime() - b.at.getTime())
+  return [...bySource.values()].flat().sort((a, b) => a.at.getTime() - b.at.getTime())
 }
 
 /** Includes a fixed overhead, because an empty line uses memory too. */
-const sizeOf = ({ text }: LogLine): number => text.length + 100
+export const sizeOf = ({ text }: LogLine): number => text.length + 100
 
 /** A bounded queue with several writers and one reader. Writers wait while the queue is full. */
-class Channel<T> implements AsyncIterable<T> {
+export class Channel<T> implements AsyncIterable<T> {
   readonly #limit: number
   readonly #sizeOf: (item: T) => number
   #items: T[] = []

@@ -1,5 +1,6 @@
 /** Start-up steps that connect a peer to the others: links, address, gossip, membership and ingress. */
 
+import { join } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import { systemRandom } from '../../base/system.js'
 import { Shelf } from '../../blobs/index.js'
@@ -42,7 +43,7 @@ export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
     engine: (request, signal) => callEngine(peer.options.drivers, request, signal),
     ingress: () => started(peer.ingress, 'ingress'),
     meet: (question) => peer.comingIn.asked(question, peer.ownKeys()),
-    localLogs: (task, request, signal) => localLogs(peer.agent, task, request, signal),
+    localLogs: (task, request, signal) => localLogs(peer, task, request, signal),
   })
   if (peer.stored?.role === 'manager') repeatEarlyCalls(peer.handlers, peer.rolesBegun.signal)
   const last = (await founderAddress(peer)) ?? peer.stored?.address
@@ -153,6 +154,7 @@ export function startIngress(peer: PeerState): void {
     listed: (service) => peer.theGossip().endpoints.list({ service }),
     identity: { cluster, node, name },
     address: () => peer.known().address,
+    accessLogDir: peer.dir && join(peer.dir.tasks, 'access'),
     options: peer.options,
     pool: peer.thePool(),
     membership: started(peer.membership, 'membership'),

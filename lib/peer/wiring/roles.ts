@@ -63,7 +63,7 @@ export async function startRoles(peer: PeerState, coordinator: Coordinator, even
         bulk: peer.bulk,
         askShelf: shelfAsker(peer.id, peer.theShelf(), pool, peer.clock),
         askTask: taskAsker(peer.id, () => peer.agent, peer.thePool(), peer.clock),
-        localLogs: (task, request, signal) => localLogs(peer.agent, task, request, signal),
+        localLogs: (task, request, signal) => localLogs(peer, task, request, signal),
       })
     },
     settle: () => settleRole(peer),

@@ -13,6 +13,14 @@ const labels = [
   ['skein_tasks', 'state'],
 ] as const
 
+/** The second label of tables whose keys end with a space and its value. */
+const secondLabels: Readonly<Record<string, string>> = {
+  skein_service_requests_total: 'status',
+  skein_service_request_seconds_bucket: 'le',
+}
+/** The tables `_bucket`, `_sum` and `_count` follow each other, and share one heading. */
+const histogram = /^(skein_service_request_seconds)_(bucket|sum|count)$/
+
 export function prometheusText(metrics: MetricValues): string {
   return Object.entries(metrics)
     .flatMap(([name, value]) => linesOf(name, value))
@@ -32,7 +40,15 @@ function linesOf(name: string, value: number | Table): string[] {
       sample(`${name}_count`, count),
       ...linesOf(`${name}_max`, max),
     ]
-  const samples = Object.entries(value).map(([key, each]) => sample(`${name}{${labelsOf(label, key)}}`, each))
+  const second = secondLabels[name]
+  const samples = Object.entries(value).map(([key, each]) => {
+    const at = key.lastIndexOf(' ')
+    const all =
+      second === undefined ? labelsOf(label, key) : `${labelsOf(label, key.slice(0, at))},${labelsOf(second, key.slice(at + 1))}`
+    return sample(`${name}{${all}}`, each)
+  })
+  const [, family, part] = histogram.exec(name) ?? []
+  if (family !== undefined) return [...(part === 'bucket' ? heading(family, 'histogram') : []), ...samples]
   return samples.length === 0 ? [] : [...heading(name, type), ...samples]
 }
 

@@ -20,6 +20,8 @@ export interface Downstream {
   writeHead(status: number, message: string | undefined, headers: string[]): void
   /** Sends the head without waiting for the body. */
   flush(): void
+  /** False if the writer should wait for the sink's `drain`. */
+  write(chunk: Buffer): boolean
   end(trailers: readonly string[]): void
   /** Ends a response so that the client sees that it is incomplete. */
   breakOff(): void
@@ -60,9 +62,17 @@ export class Http1Downstream implements Downstream {
     this.sink.write('', 'latin1')
   }
 
+  write(chunk: Buffer): boolean {
+    return this.sink.write(chunk)
+  }
+
   end(trailers: readonly string[]): void {
-    if (trailers.length > 0) this.sink.addTrailers(pairsOf(trailers))
-    this.sink.end()
+    try {
+      if (trailers.length > 0) this.sink.addTrailers(pairsOf(trailers))
+      this.sink.end()
+    } catch {
+      this.breakOff() // HTTP/2 allows trailers that Node refuses to write
+    }
   }
 
   breakOff(): void {

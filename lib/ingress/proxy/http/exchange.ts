@@ -1,30 +1,36 @@
 /** Passes one request to a task and its response back. Bodies are streamed with backpressure. */
-import {
-  type ClientRequest,
-  type IncomingMessage,
-  type InformationEvent,
-  type OutgoingHttpHeaders,
-  request as send,
-} from 'node:http'
-import type { Socket } from 'node:net'
 import type { Duplex, Readable } from 'node:stream'
 import { messageOf } from '../../../base/errors.js'
 import type { Destination } from '../../destination.js'
 import type { Passage, ProxyContext } from '../context.js'
 import type { Connected } from '../dialer.js'
 import { splice } from '../splice.js'
-import { httpLimits } from './front.js'
 import type { IdlePool } from './idle-pool.js'
-import { endToEndHeaders, expectsContinue, headText, isEventStream, isSafe, requestTrailers, wantsUpgrade } from './messages.js'
+import {
+  endToEndHeaders,
+  expectsContinue,
+  headerOf,
+  headText,
+  isEventStream,
+  isSafe,
+  requestTrailers,
+  wantsUpgrade,
+} from './messages.js'
+import type { Receiver, Sender, Sending } from './upstream/sender.js'
+import { sendWithH2c } from './upstream/with-h2c.js'
+import { sendWithNode } from './upstream/with-node.js'
+import { sendWithUndici } from './upstream/with-undici.js'
 import type { Visit } from './visit.js'
 
 export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'counters' | 'catalog' | 'passages'> {
   readonly pool: IdlePool
 }
 
+/** What the exchange needs of the request's route. */
 export interface Forwarded {
   readonly to: Destination
-  readonly bodyBytesMax: number
+  readonly bodyBytesMax?: number
+  readonly h2c?: boolean
 }
 
 const failures = {
@@ -34,10 +40,14 @@ const failures = {
   504: ['timed_out_requests', 'the service did not answer in time'],
 } as const
 
+const senders = { undici: sendWithUndici, node: sendWithNode, h2c: sendWithH2c } satisfies Record<string, Sender>
+
 /** A task that ignores `Expect` waits for the body. After this time the proxy asks the client for it, as curl would send it. */
 const continueMs = 1_000
+/** Interim responses have no backpressure. Without a bound they would pile up here for a client that does not read. */
+const interimBytesMax = 256 * 1024
 
-export class Exchange {
+export class Exchange implements Receiver {
   readonly #world: ExchangeWorld
   readonly #visit: Visit
   readonly #forwarded: Forwarded
@@ -46,8 +56,15 @@ export class Exchange {
   #continueTimer: NodeJS.Timeout | undefined
   #responseTimer: NodeJS.Timeout | undefined
   /** Undefined once the pool or a splice owns the connection. */
-  #upstream: Duplex | undefined
-  #answer: IncomingMessage | undefined
+  #connected: Connected | undefined
+  /** The pool's name for connections of this sender to this port. */
+  #kind = ''
+  #sending: Sending | undefined
+  #interimBytes = 0
+  #isReused = false
+  #isPaused = false
+  #hasData = false
+  /** The task's response has ended or failed, or the client has gone. */
   #isOver = false
 
   constructor(world: ExchangeWorld, visit: Visit, forwarded: Forwarded) {
@@ -59,101 +76,154 @@ export class Exchange {
 
   start(): void {
     const { downstream, silenceMs } = this.#visit
-    const { bodyBytesMax } = this.#forwarded
+    const { head, body, sink } = downstream
+    const { bodyBytesMax = Number.POSITIVE_INFINITY, h2c } = this.#forwarded
     if (downstream.carrier.destroyed) return
-    this.#world.passages.add(downstream.sink, this.#passage)
+    this.#world.passages.add(sink, this.#passage)
     if (silenceMs !== undefined) downstream.limitSilence(silenceMs)
-    downstream.sink.on('timeout', () => this.#fail(504, 'no byte passed for too long')).on('close', () => this.#end())
-    if (Number(downstream.head.headers['content-length']) > bodyBytesMax)
-      this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
-    else void this.#attempt('pooled')
+    sink.on('timeout', () => this.#fail(504, 'no byte passed for too long')).on('close', () => this.#end())
+    if (Number(head.headers['content-length']) > bodyBytesMax) this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
+    else if (wantsUpgrade(head)) void this.#attempt('node', 'pooled')
+    else void this.#attempt(h2c ? 'h2c' : body === undefined && isSafe(head) ? 'undici' : 'node', 'pooled')
   }
 
-  async #attempt(connection: 'pooled' | 'new'): Promise<void> {
+  onInterim(status: number, message: string, headers: readonly string[]): void {
+    const { downstream } = this.#visit
+    if (this.#isOver) return
+    this.#interimBytes += 32 + message.length + headers.join().length
+    if (this.#interimBytes > interimBytesMax) this.#fail(502, 'the task sent too many interim responses')
+    else if (status === 100) this.#continue()
+    else downstream.inform(status, message, endToEndHeaders(headers))
+  }
+
+  onHead(status: number, message: string | undefined, headers: readonly string[]): void {
+    const visit = this.#visit
+    clearTimeout(this.#responseTimer)
+    if (this.#isOver) return
+    // The proxy offered no other transfer coding. Without its header, the client would take the coded bytes for the content.
+    if (!/^(?:chunked|identity)?$/i.test(headerOf(headers, 'transfer-encoding') ?? '')) {
+      this.#fail(502, 'the response has an unknown transfer coding')
+      return
+    }
+    if (visit.isGrpc || isEventStream(headers)) this.#markAsStream()
+    try {
+      visit.begin({ status, headers: endToEndHeaders(headers), task: visit.task }, message)
+    } catch (error) {
+      this.#fail(502, messageOf(error)) // Node parses some status lines that it refuses to write
+      return
+    }
+    // The head of a stream must not wait for the first event.
+    process.nextTick(() => this.#isOver || this.#hasData || visit.downstream.flush())
+  }
+
+  onData(chunk: Buffer): boolean {
+    this.#hasData = true
+    if (this.#isOver || this.#visit.write(chunk)) return true
+    if (!this.#isPaused) this.#visit.onDrain(() => this.#resume())
+    this.#isPaused = true
+    return false
+  }
+
+  onEnd(trailers: readonly string[]): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    this.#visit.end(trailers)
+  }
+
+  onUpgrade(message: string, rawHeaders: string[], rest: Buffer): void {
+    const visit = this.#visit
+    const { head, carrier } = visit.downstream
+    const { stream } = this.#connected as Connected
+    clearTimeout(this.#responseTimer)
+    if (!wantsUpgrade(head)) {
+      this.#fail(502, 'the task switched protocols without being asked')
+      return
+    }
+    const { headers } = visit.amend({ status: 101, headers: rawHeaders, task: visit.task })
+    visit.status = 101
+    visit.isAnswered = true
+    visit.downstream.limitSilence(0)
+    carrier.write(headText(101, message, headers), 'latin1')
+    carrier.write(rest)
+    this.#connected = undefined
+    this.#markAsStream()
+    splice(carrier, stream)
+  }
+
+  onIdle(): void {
+    if (this.#connected !== undefined) this.#world.pool.keep(this.#connected, this.#kind)
+    this.#connected = undefined
+    this.#sending = undefined
+  }
+
+  onError(error: Error, kind: 'closed' | 'broken' | 'unsupported'): void {
+    const { isAnswered, isGrpc, downstream } = this.#visit
+    const { h2c } = this.#forwarded
+    if (this.#isOver) return
+    // The task may have closed the kept connection just now. Only a request without effects can be sent again.
+    const isRepeatable = !isAnswered && isSafe(downstream.head) && downstream.body === undefined
+    if (isRepeatable && (kind === 'unsupported' || (kind === 'closed' && this.#isReused))) {
+      this.#connected?.stream.destroy()
+      void this.#attempt(h2c && !wantsUpgrade(downstream.head) ? 'h2c' : 'node', 'new')
+    } else this.#fail(502, messageOf(error) + (isGrpc && !h2c ? '; gRPC needs a route with h2c' : ''))
+  }
+
+  async #attempt(sender: keyof typeof senders, connection: 'pooled' | 'new'): Promise<void> {
     const { dialer, pool } = this.#world
-    const { to } = this.#forwarded
+    const { service, port } = this.#forwarded.to
     const visit = this.#visit
     const { head, body, carrier } = visit.downstream
-    const port = `${to.port.name}/${to.port.target}`
-    let reused: Duplex | undefined
+    this.#kind = `${sender} ${port.name}/${port.target}`
+    this.#isReused = false
     const reuse = (task: string): Duplex | undefined => {
-      if (connection === 'pooled') reused = pool.take(task, port)
-      return reused
+      const stream = connection === 'pooled' ? pool.take(task, this.#kind) : undefined
+      visit.task = task
+      this.#isReused = stream !== undefined
+      return stream
     }
     try {
-      const connected = await dialer.dial({ ...to, reuse, carries: 'http', prefer: visit.preferredTask }, carrier)
-      if (this.#isOver) return pool.keep(connected, port)
-      visit.task = connected.task
-      this.#send(connected, port).on('error', ({ code, message }: NodeJS.ErrnoException) => {
-        // The task may have closed the kept connection just now. Only a request without effects can be sent again.
-        const isStale = reused !== undefined && !visit.isAnswered && !code?.startsWith('HPE_')
-        if (isStale && !this.#isOver && isSafe(head) && body === undefined) void this.#attempt('new')
-        else if (this.#answer?.complete !== true) this.#fail(502, message)
-      })
+      const { client, preferredTask: prefer, balance = this.#forwarded.to.balance } = visit
+      const source = client.address
+      this.#connected = await dialer.dial({ service, port, balance, source, prefer, reuse, carries: 'http' }, carrier)
     } catch (error) {
-      this.#fail(503, messageOf(error))
+      return this.#fail(503, messageOf(error))
     }
+    if (this.#isOver) return void this.#connected.stream.destroy()
+    try {
+      this.#sending = senders[sender](this.#connected.stream, visit, this)
+    } catch (error) {
+      return this.onError(error as Error, 'closed')
+    }
+    if (expectsContinue(head)) this.#continueTimer = setTimeout(() => this.#continue(), continueMs)
+    if (body === undefined) this.#awaitResponse()
+    else this.#sendBody(body, this.#sending)
   }
 
-  #send(connected: Connected, port: string): ClientRequest {
-    const { path, headers, method, downstream } = this.#visit
-    this.#upstream = connected.stream.once('free', () => {
-      this.#upstream = undefined
-      this.#world.pool.keep(connected, port)
-    })
-    const isExpecting = expectsContinue(downstream.head)
-    // Node sends a head with `Expect` at once and names no encoding. UTF-8 would change the bytes of the headers.
-    if (isExpecting) connected.stream.setDefaultEncoding('latin1')
-    const outgoing = send({
-      method,
-      path,
-      headers: (isExpecting ? [...headers, 'Expect', '100-continue'] : headers) as unknown as OutgoingHttpHeaders, // Node also takes a raw list
-      maxHeaderSize: httpLimits.responseHeadBytes,
-      createConnection: () => connected.stream as Socket,
-    })
-    outgoing.shouldKeepAlive = true // without an agent, Node would close the connection instead of emitting `free`
-    outgoing.maxHeadersCount = 0 // Node would drop further headers silently
-    outgoing.on('information', (interim) => this.#inform(interim))
-    outgoing.on('response', (answer) => this.#respond(answer, connected.task))
-    outgoing.on('upgrade', (answer, _stream, rest) => this.#switchProtocols(answer, connected, rest))
-    if (isExpecting) this.#continueTimer = setTimeout(() => this.#continue(), continueMs)
-    if (downstream.body !== undefined) this.#sendBody(downstream.body, outgoing)
-    else {
-      outgoing.end()
-      this.#awaitResponse()
-    }
-    return outgoing
-  }
-
-  #sendBody(body: Readable, outgoing: ClientRequest): void {
+  #sendBody(body: Readable, sending: Sending): void {
     const { downstream } = this.#visit
-    const { bodyBytesMax } = this.#forwarded
+    const { bodyBytesMax = Number.POSITIVE_INFINITY } = this.#forwarded
     let sizeBytes = 0
-    if (body.readableLength === 0) outgoing.write('', 'latin1')
     body.on('data', (chunk: Buffer) => {
       sizeBytes += chunk.length
       if (sizeBytes > bodyBytesMax) this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
     })
     body.on('end', () => {
-      outgoing.addTrailers(requestTrailers(downstream.head, downstream.trailers()))
+      // Node also ends the body of a stream that was reset. The task must not take that body for complete.
+      if (downstream.carrier.destroyed || this.#isOver) return
+      try {
+        sending.endBody?.(requestTrailers(downstream.trailers()))
+      } catch (error) {
+        this.#fail(502, messageOf(error)) // HTTP/2 allows trailers that Node refuses to write
+      }
       this.#awaitResponse()
     })
-    body.pipe(outgoing)
+    if (sending.body !== undefined) body.pipe(sending.body, { end: false })
   }
 
   #awaitResponse(): void {
     const { responseMs, isAnswered } = this.#visit
     if (!responseMs || isAnswered || this.#isOver) return
     this.#responseTimer ??= setTimeout(() => this.#fail(504, `the task sent no response within ${responseMs} ms`), responseMs)
-  }
-
-  #inform(interim: InformationEvent): void {
-    const { downstream } = this.#visit
-    if (this.#isOver) return
-    if (interim.statusCode === 100) this.#continue()
-    // Interim responses have no backpressure. They would pile up here for a client that does not read.
-    else if (downstream.carrier.writableLength > httpLimits.responseHeadBytes) this.#fail(502, 'too many interim responses')
-    else downstream.inform(interim.statusCode, interim.statusMessage, endToEndHeaders(interim))
   }
 
   #continue(): void {
@@ -163,54 +233,19 @@ export class Exchange {
     if (!this.#visit.isAnswered) this.#visit.downstream.inform(100, 'Continue', [])
   }
 
-  #respond(answer: IncomingMessage, task: string): void {
-    const visit = this.#visit
-    clearTimeout(this.#responseTimer)
-    this.#answer = answer.on('error', ({ message }) => this.#fail(502, message))
-    // The proxy offered no other transfer coding. Without its header, the client would take the coded bytes for the content.
-    if (!/^(?:chunked|identity)?$/i.test(answer.headers['transfer-encoding'] ?? '')) {
-      this.#fail(502, 'the response has an unknown transfer coding')
-      return
-    }
-    if (isEventStream(answer)) this.#markAsStream(task)
-    try {
-      visit.begin({ status: answer.statusCode ?? 502, headers: endToEndHeaders(answer), task }, answer.statusMessage)
-    } catch (error) {
-      this.#fail(502, messageOf(error)) // Node parses some status lines that it refuses to write
-      return
-    }
-    answer.on('data', (chunk: Buffer) => {
-      if (visit.write(chunk)) return
-      answer.pause()
-      visit.onDrain(() => answer.resume())
-    })
-    answer.on('end', () => visit.end(answer.rawTrailers))
-    // The head of a stream must not wait for the first event.
-    process.nextTick(() => answer.complete || answer.readableDidRead || visit.downstream.flush())
+  #resume(): void {
+    this.#isPaused = false
+    this.#sending?.resume()
   }
 
-  #switchProtocols(answer: IncomingMessage, { task, stream }: Connected, rest: Buffer): void {
-    const visit = this.#visit
-    const { head, carrier } = visit.downstream
-    clearTimeout(this.#responseTimer)
-    if (!wantsUpgrade(head)) {
-      this.#fail(502, 'the task switched protocols without being asked')
-      return
+  /** A drain breaks the response off. An orderly end would make a cut stream look complete. */
+  #markAsStream(): void {
+    const close = (): void => {
+      this.#isOver = true
+      this.#connected?.stream.destroy()
+      this.#visit.breakOff(503, 'the task is stopping')
     }
-    const { headers } = visit.amend({ status: 101, headers: answer.rawHeaders, task })
-    visit.status = 101
-    visit.isAnswered = true
-    visit.downstream.limitSilence(0)
-    carrier.write(headText(101, answer.statusMessage ?? '', headers), 'latin1')
-    carrier.write(rest)
-    this.#upstream = undefined
-    this.#markAsStream(task)
-    splice(carrier, stream)
-  }
-
-  /** A drain breaks the connection off. An orderly end would make a cut stream look complete. */
-  #markAsStream(task: string): void {
-    this.#passage.stream = { task, close: () => this.#visit.downstream.carrier.destroy() }
+    this.#passage.stream = { task: this.#visit.task ?? '', close }
   }
 
   #fail(status: keyof typeof failures, cause: string): void {
@@ -218,11 +253,12 @@ export class Exchange {
     const visit = this.#visit
     if (this.#isOver && status !== 504) return
     this.#isOver = true
+    this.#connected?.stream.destroy()
+    if (visit.downstream.carrier.destroyed) return // the client has left, which is no failure of the service
     this.#world.counters.add(counter)
-    this.#upstream?.destroy()
     visit.cause ??= cause
-    // After the head, only a broken connection tells the client that the body is incomplete.
-    if (visit.isAnswered) visit.downstream.breakOff()
+    visit.isBrokenOff = visit.isAnswered
+    if (visit.isAnswered) visit.breakOff(status, words)
     else visit.answer(status, { cause, body: `${words}\n`, headers: ['Connection', 'close'] })
   }
 
@@ -231,6 +267,6 @@ export class Exchange {
     clearTimeout(this.#responseTimer)
     this.#isOver = true
     // Node frees a reusable connection a few ticks after the end of the response.
-    if (this.#upstream !== undefined) setImmediate(() => this.#upstream?.destroy())
+    if (this.#connected !== undefined) setImmediate(() => this.#connected?.stream.destroy())
   }
 }

@@ -1,10 +1,14 @@
 /** The clients' side of the HTTP proxy: TLS, parsing, limits and the lifetime of connections. */
 import { createServer, IncomingMessage, type Server, ServerResponse, STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
-import { createServer as createTlsServer, type SecureContext, type Server as TlsServer } from 'node:tls'
+import { createServer as createTlsServer, type SecureContext, type TLSSocket, type Server as TlsServer } from 'node:tls'
 import type { Counters } from '../counters.js'
+import { beginsWith, peek } from '../peek.js'
+import { parseProxyHeader, plainAddress } from '../proxy-protocol.js'
 import { ignore } from '../splice.js'
 import { type Downstream, Http1Downstream } from './downstream.js'
+import { Http2Client } from './http2-client.js'
+import { httpLimits } from './limits.js'
 import { type Origin, wantsUpgrade } from './messages.js'
 
 export interface FrontWorld {
@@ -12,25 +16,12 @@ export interface FrontWorld {
   certificateFor(host: string): SecureContext | undefined
   /** The PEM text for a client that sends no server name, and has reached this local address. */
   certificateAt(address: string): string | undefined
+  isTrusted(address: string): boolean
   serve(downstream: Downstream, origin: Origin): void
 }
 
-export const httpLimits = {
-  requestHeadBytes: 16 * 1024,
-  responseHeadBytes: 64 * 1024,
-  /** Unanswered requests on one connection. */
-  pipelined: 32,
-  handshakeMs: 10_000,
-  headMs: 30_000,
-  /** Longer than the 60 s after which load balancers and most clients close an idle connection themselves. */
-  keepAliveMs: 75_000,
-  /** A request ends after this long without a byte in either direction. */
-  silenceMs: 300_000,
-  /** The same, once the client has closed its side. Such a client has usually gone, and would hold up a drain. */
-  halfClosedMs: 2_000,
-  /** How long a refused client may go on sending before its connection is reset. */
-  lingerMs: 30_000,
-}
+/** How a client with prior knowledge begins HTTP/2 without TLS (RFC 9113 §3.4). */
+const preface = Buffer.from('PRI * HTTP/2.0')
 
 const statusOfError: Readonly<Record<string, number>> = { HPE_HEADER_OVERFLOW: 431, ERR_HTTP_REQUEST_TIMEOUT: 408 }
 
@@ -56,7 +47,13 @@ export class Front {
   /** By the certificate for clients without a server name, which Node takes from the server. */
   readonly #tls = new Map<string | undefined, TlsServer>()
   readonly #clients = new Map<Socket, Client>()
+  readonly #http2Clients = new Set<Http2Client>()
+  /** Clients whose protocol is not known yet. */
+  readonly #silent = new Set<Socket>()
+  /** What PROXY headers have said about clients in their TLS handshake, by `keyOf`. */
+  readonly #proxied = new Map<string, Origin>()
   #isFinishing = false
+  #isRetired = false
 
   constructor(world: FrontWorld, limits = httpLimits) {
     this.#world = world
@@ -64,9 +61,22 @@ export class Front {
     this.#http = this.#httpServer()
   }
 
-  accept(socket: Socket, scheme: Origin['scheme']): void {
-    if (scheme === 'https') this.#tlsServerFor(socket).emit('connection', socket)
-    else this.#parse(socket, scheme)
+  async accept(socket: Socket, scheme: Origin['scheme']): Promise<void> {
+    const direct = this.#originOf(socket, scheme)
+    const origin = direct.isTrusted ? await this.#readProxyHeader(socket, direct) : direct
+    if (origin === undefined) return
+    if (scheme === 'https') {
+      if (origin !== direct) {
+        const key = keyOf(socket)
+        this.#proxied.set(key, origin)
+        socket.on('close', () => this.#proxied.get(key) === origin && this.#proxied.delete(key))
+      }
+      this.#tlsServerFor(socket).emit('connection', socket)
+      return
+    }
+    const isHttp2 = await this.#peek(socket, (bytes) => beginsWith(bytes, preface))
+    if (isHttp2 === true) this.#speakHttp2(socket, origin)
+    else if (isHttp2 === false) this.#parse(socket, origin)
   }
 
   /** Call when the routes have changed. */
@@ -77,10 +87,56 @@ export class Front {
   /** Closes idle connections now, and the others after their response. */
   finish(): void {
     this.#isFinishing = true
-    for (const [socket, { open }] of this.#clients) {
-      if (open.size === 0) socket.destroySoon()
-      for (const response of open) response.shouldKeepAlive = false
+    this.retire()
+    for (const socket of this.#silent) socket.destroy()
+    for (const [socket, { open }] of this.#clients) if (open.size === 0) socket.destroySoon()
+  }
+
+  /** Cuts nothing. Each client is sent to a new connection: by its next response, or by GOAWAY. */
+  retire(): void {
+    this.#isRetired = true
+    for (const client of this.#http2Clients) client.finish()
+    for (const { open } of this.#clients.values()) for (const response of open) response.shouldKeepAlive = false
+  }
+
+  #originOf({ remoteAddress = '', localPort = 0 }: Socket, scheme: Origin['scheme']): Origin {
+    const address = plainAddress(remoteAddress)
+    return { scheme, address, localPort, isTrusted: this.#world.isTrusted(address) }
+  }
+
+  /** The header is optional. Undefined if the client was dropped. */
+  async #readProxyHeader(socket: Socket, direct: Origin): Promise<Origin | undefined> {
+    const header = await this.#peek(socket, parseProxyHeader)
+    if (header === 'absent') return direct
+    if (header === 'malformed') this.#world.counters.add('malformed_proxy_headers')
+    if (header === 'malformed' || header === undefined) return void socket.destroy()
+    socket.read(header.sizeBytes)
+    if (header.ends === undefined) return direct
+    const { source, destination } = header.ends
+    const scheme = header.isSecure ? 'https' : direct.scheme
+    return { scheme, address: source.host, localPort: destination.port, isTrusted: this.#world.isTrusted(source.host) }
+  }
+
+  /** Drops a client that gives no verdict. */
+  async #peek<T>(socket: Socket, judge: (bytes: Buffer) => T | undefined): Promise<T | undefined> {
+    this.#silent.add(socket)
+    const verdict = await peek(socket, this.#limits.headMs, judge)
+    this.#silent.delete(socket)
+    if (verdict !== undefined) return verdict
+    if (socket.readable) this.#refuse(socket, 408)
+    return void socket.destroy()
+  }
+
+  #speakHttp2(socket: Socket, origin: Origin): void {
+    const { counters } = this.#world
+    const serve = (downstream: Downstream): void => {
+      this.#world.serve(downstream, origin)
+      // This client was still connecting at the retirement. Its first requests are served.
+      if (this.#isRetired) setImmediate(() => client.finish())
     }
+    const client = new Http2Client(socket, { counters, limits: this.#limits, serve })
+    this.#http2Clients.add(client)
+    socket.on('close', () => this.#http2Clients.delete(client))
   }
 
   #httpServer(): Server {
@@ -117,7 +173,7 @@ export class Front {
   #tlsServer(pem: string | undefined): TlsServer {
     const server = createTlsServer({
       handshakeTimeout: this.#limits.handshakeMs,
-      ALPNProtocols: ['http/1.1', 'http/1.0'],
+      ALPNProtocols: ['h2', 'http/1.1', 'http/1.0'],
       ...(pem !== undefined && { cert: pem, key: pem }),
       SNICallback: (host, done) => {
         const context = this.#world.certificateFor(host)
@@ -125,16 +181,22 @@ export class Front {
         done(context === undefined && pem !== undefined ? new Error(`no certificate for ${host}`) : null, context)
       },
     })
-    server.on('secureConnection', (socket) => this.#parse(socket.on('error', ignore), 'https'))
+    server.on('secureConnection', (socket) => this.#secured(socket.on('error', ignore)))
     return server.on('tlsClientError', (_error, socket) => {
       this.#world.counters.add('failed_handshakes')
       socket.destroy()
     })
   }
 
-  #parse(socket: Socket, scheme: Origin['scheme']): void {
-    const { remoteAddress = '', localPort = 0 } = socket
-    const client: Client = { origin: { scheme, address: plainAddress(remoteAddress), localPort }, open: new Set() }
+  #secured(socket: TLSSocket): void {
+    const { servername } = socket as { servername?: unknown }
+    const origin = this.#proxied.get(keyOf(socket)) ?? this.#originOf(socket, 'https')
+    if (socket.alpnProtocol !== 'h2') this.#parse(socket, origin)
+    else this.#speakHttp2(socket, { ...origin, ...(typeof servername === 'string' && { serverName: servername.toLowerCase() }) })
+  }
+
+  #parse(socket: Socket, origin: Origin): void {
+    const client: Client = { origin, open: new Set() }
     this.#clients.set(socket, client)
     // Node calls this after the last response.
     const close = socket.destroySoon.bind(socket)
@@ -156,6 +218,7 @@ export class Front {
       socket.destroy() // the request follows the last response, so it must have no effect
       return
     }
+    if (this.#isRetired) response.shouldKeepAlive = false
     client.latest = request
     client.open.add(response)
     response.on('close', () => {
@@ -209,7 +272,7 @@ export class Front {
   }
 }
 
-/** A listener on all addresses sees IPv4 addresses in their IPv6 form. */
-function plainAddress(address: string): string {
-  return address.replace(/^::ffff:/, '')
+/** The same for a TCP socket and the TLS socket on it. */
+function keyOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress}`
 }

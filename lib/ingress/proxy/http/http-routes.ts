@@ -11,11 +11,13 @@ import type { ProxyContext, ProxyPart } from '../context.js'
 import type { Wanted } from '../listeners.js'
 import type { Downstream } from './downstream.js'
 import { Exchange, type ExchangeWorld } from './exchange.js'
+import { believedClient } from './forwarded.js'
 import { Front } from './front.js'
 import { IdlePool } from './idle-pool.js'
 import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
 import { stepsOf } from './options/steps.js'
-import { type Outcome, type Step, Visit } from './visit.js'
+import type { RequestTrace } from './request-trace.js'
+import { headerOf, type Step, setHeader, Visit } from './visit.js'
 
 type Scheme = keyof HttpPorts
 
@@ -35,6 +37,7 @@ export class HttpRoutes implements ProxyPart {
   ports: HttpPorts = { http: 0, https: 0 }
   readonly #context: ProxyContext
   readonly #exchanges: ExchangeWorld
+  readonly #trace: RequestTrace
   /** The latest ACME challenge of each host (RFC 8555 §8.3). */
   readonly #challenges = new Map<string, { readonly path: string; readonly answer: string }>()
   #services: readonly CatalogService[] = []
@@ -44,7 +47,8 @@ export class HttpRoutes implements ProxyPart {
   #schemes: readonly Scheme[] = []
   #front: Front | undefined
 
-  constructor(context: ProxyContext) {
+  constructor(context: ProxyContext, trace: RequestTrace) {
+    this.#trace = trace
     this.#context = context
     this.#exchanges = { ...context, pool: new IdlePool(context) }
   }
@@ -104,9 +108,10 @@ export class HttpRoutes implements ProxyPart {
       certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context,
       // Behind address translation, the local address is not the address that the client used.
       certificateAt: (local) => this.#certifiedEntry(this.#addresses.includes(local) ? local : (this.#addresses[0] ?? '*'))?.pem,
+      isTrusted: this.#context.isTrusted,
       serve: (downstream, origin) => this.#serve(downstream, origin),
     })
-    return { ...this.claimOf(scheme), isShared: true, onConnection: (client) => this.#front?.accept(client, scheme) }
+    return { ...this.claimOf(scheme), isShared: true, onConnection: (client) => void this.#front?.accept(client, scheme) }
   }
 
   #certifiedEntry(host: string): Entry | undefined {
@@ -119,8 +124,9 @@ export class HttpRoutes implements ProxyPart {
     return entry?.context && entry
   }
 
-  #serve(downstream: Downstream, origin: Origin): void {
-    const { counters } = this.#context
+  #serve(downstream: Downstream, connection: Origin): void {
+    const { counters, isTrusted } = this.#context
+    const origin = believedClient(downstream.head.headers, connection, isTrusted)
     const target = readTarget(downstream.head)
     const entry = target && this.#index.find(target.host, target.path)
     const challenge = target && this.#challenges.get(target.host)
@@ -136,37 +142,38 @@ export class HttpRoutes implements ProxyPart {
     } else if (entry === undefined) {
       const cause = 'no route takes this host and path'
       counters.add('unrouted_requests')
-      visit.answer(404, { cause, body: `${cause}\n` })
+      // The client has reused another host's connection. After 421 it connects anew, perhaps to another server (RFC 9110 §15.5.20).
+      const isMisdirected = (origin.serverName ?? target.host) !== target.host && this.#index.ofHost(target.host).length === 0
+      visit.answer(isMisdirected ? 421 : 404, { cause, body: `${cause}\n` })
     } else if (origin.scheme === 'http' && this.#index.redirects(target.host, entry)) {
       visit.answer(308, { cause: 'the route redirects to HTTPS', headers: ['Location', this.#secureUrl(target)] })
     } else {
       const prefix = entry.stripPath && entry.path !== '/' ? entry.path : ''
       visit.path = withoutPrefix(target.path, prefix) + target.query
       visit.headers = requestHeaders(downstream.head, target, origin)
-      if (prefix !== '') visit.headers.push('X-Forwarded-Prefix', prefix)
+      visit.headers.push('X-Request-Id', visit.id)
+      if (prefix !== '')
+        setHeader(visit.headers, 'X-Forwarded-Prefix', (headerOf(visit.headers, 'x-forwarded-prefix') ?? '') + prefix)
       void this.#pass(visit, entry)
     }
   }
 
-  async #pass(visit: Visit, { steps, to, bodyBytesMax = Number.POSITIVE_INFINITY }: Entry): Promise<void> {
+  async #pass(visit: Visit, entry: Entry): Promise<void> {
     try {
-      for (const step of steps) {
+      for (const step of entry.steps) {
         await step(visit)
         if (visit.isAnswered || visit.isClosed) return
       }
-      new Exchange(this.#exchanges, visit, {
-        to: { ...to, source: visit.client.address, balance: visit.balance ?? to.balance },
-        bodyBytesMax,
-      }).start()
+      new Exchange(this.#exchanges, visit, entry).start()
     } catch (error) {
       visit.answer(500, { cause: `an option of the route failed: ${messageOf(error)}`, body: 'the proxy failed\n' })
     }
   }
 
   /** Called once for every request, at its end. */
-  readonly #ended = ({ status, task }: Outcome): void => {
-    if (status === 499) this.#context.counters.add('abandoned_requests')
-    else if (task !== undefined) this.#context.dialer.canaries.answered(task, status)
+  readonly #ended = (visit: Visit): void => {
+    this.#trace.record(visit)
+    if (visit.task !== undefined && visit.status !== 499) this.#context.dialer.canaries.answered(visit.task, visit.status)
   }
 
   /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */

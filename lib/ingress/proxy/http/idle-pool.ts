@@ -5,63 +5,78 @@ import type { Connected } from '../dialer.js'
 
 /** Shorter than the keep-alive time of common servers, from 2 s. A request fails if it meets the server's close. */
 const idleMs = 1_000
-const idlePerPortMax = 256
-const endingEvents = ['data', 'end', 'close']
+const idlePerKindMax = 256
 
-interface Idle {
-  readonly stream: Duplex
-  /** Takes the connection out of the pool. */
-  take(): Duplex
+/** A connection from its first time in the pool until it closes. */
+interface Kept extends Connected {
+  readonly timer: NodeJS.Timeout
+  /** The list that holds it while it is idle. */
+  list: Kept[] | undefined
 }
 
 export class IdlePool {
   readonly #context: ProxyContext
-  /** By task and port, the newest last. */
-  readonly #idle = new Map<string, Map<string, Idle[]>>()
+  /** By task and kind, the newest last. */
+  readonly #idle = new Map<string, Map<string, Kept[]>>()
+  readonly #kept = new WeakMap<Duplex, Kept>()
 
   constructor(context: ProxyContext) {
     this.#context = context
     context.dialer.onLeave((task) => this.#closeTask(task))
   }
 
-  take(task: string, port: string): Duplex | undefined {
-    return this.#idle
-      .get(task)
-      ?.get(port)
-      ?.findLast(({ stream }) => stream.writable)
-      ?.take()
+  /** @param kind Names the port and the sender. A sender keeps state on its connections. */
+  take(task: string, kind: string): Duplex | undefined {
+    const kept = this.#idle.get(task)?.get(kind)?.findLast(isUsable)
+    return kept && this.#takeOut(kept)
   }
 
-  keep({ task, stream }: Connected, port: string): void {
+  keep({ task, stream }: Connected, kind: string): void {
     const { balancer } = this.#context
-    const ports = this.#idle.get(task) ?? new Map<string, Idle[]>()
-    const siblings = ports.get(port) ?? []
-    if (!stream.readable || !stream.writable || !balancer.isOffered(task) || siblings.length >= idlePerPortMax) {
+    const list = balancer.isOffered(task) ? this.#listOf(task, kind) : undefined
+    if (list === undefined || list.length >= idlePerKindMax || !stream.readable || !stream.writable) {
       stream.destroy()
       return
     }
-    const close = (): Duplex => idle.take().destroy()
-    const timer = setTimeout(close, idleMs).unref()
-    const idle: Idle = {
-      stream,
-      take: () => {
-        clearTimeout(timer)
-        for (const event of endingEvents) stream.off(event, close)
-        siblings.splice(siblings.lastIndexOf(idle), 1)
-        balancer.count(task, 1)
-        return stream
-      },
-    }
-    for (const event of endingEvents) stream.on(event, close)
-    stream.resume()
+    const kept = this.#kept.get(stream) ?? this.#adopt(task, stream)
+    kept.timer.refresh()
+    kept.list = list
+    list.push(kept)
     // The dialer counts a connection as load until it closes, but an idle connection is no load.
     balancer.count(task, -1)
-    siblings.push(idle)
-    this.#idle.set(task, ports.set(port, siblings))
+  }
+
+  #listOf(task: string, kind: string): Kept[] {
+    if (!this.#idle.has(task)) this.#idle.set(task, new Map())
+    const kinds = this.#idle.get(task) as Map<string, Kept[]>
+    if (!kinds.has(kind)) kinds.set(kind, [])
+    return kinds.get(kind) as Kept[]
+  }
+
+  #adopt(task: string, stream: Duplex): Kept {
+    const timer = setTimeout(() => kept.list && this.#takeOut(kept).destroy(), idleMs).unref()
+    const kept: Kept = { task, stream, timer, list: undefined }
+    this.#kept.set(stream, kept)
+    stream.on('close', () => {
+      clearTimeout(timer)
+      if (kept.list !== undefined) this.#takeOut(kept)
+    })
+    return kept
+  }
+
+  #takeOut(kept: Kept): Duplex {
+    kept.list?.splice(kept.list.lastIndexOf(kept), 1)
+    kept.list = undefined
+    this.#context.balancer.count(kept.task, 1)
+    return kept.stream
   }
 
   #closeTask(task: string): void {
-    for (const idle of [...(this.#idle.get(task)?.values() ?? [])].flat()) idle.take().destroy()
+    for (const kept of [...(this.#idle.get(task)?.values() ?? [])].flat()) this.#takeOut(kept).destroy()
     this.#idle.delete(task)
   }
+}
+
+function isUsable({ stream }: Kept): boolean {
+  return stream.writable
 }

@@ -3,7 +3,10 @@ import { STATUS_CODES } from 'node:http'
 import type { Transform } from 'node:stream'
 import type { Balance } from '../../../model/port.js'
 import type { Downstream } from './downstream.js'
-import type { Origin, Target } from './messages.js'
+import { grpcFailure, isGrpc } from './grpc.js'
+import { headerOf, type Origin, requestIdOf, type Target } from './messages.js'
+
+export { headerOf }
 
 /** An option of a route. Steps run in order before the request goes to a task, until one answers. A step that throws gives 500. */
 export type Step = (visit: Visit) => void | Promise<void>
@@ -20,7 +23,7 @@ export interface Answer {
 }
 
 /** How a request has ended. */
-export interface Outcome {
+interface Outcome {
   /** Service id. Undefined if no route took the request. */
   readonly service: string | undefined
   /** The task that the request was sent to last. */
@@ -42,6 +45,9 @@ export interface OwnAnswer {
 
 export class Visit implements Outcome {
   readonly downstream: Downstream
+  /** The task and the client get it as `X-Request-Id`. */
+  readonly id: string
+  readonly isGrpc: boolean
   readonly target: Target
   /** The client as the proxy believes it: behind a trusted proxy, what that proxy reports. */
   readonly client: Origin
@@ -64,7 +70,11 @@ export class Visit implements Outcome {
   cause: string | undefined
   /** Of the response's body, before any `through`. */
   sentBytes = 0
+  /** The status with which a gRPC call has ended. */
+  grpcStatus: number | undefined
   isAnswered = false
+  /** The task has failed after the head of its response. */
+  isBrokenOff = false
   /** The response is complete, or the client has gone. */
   isClosed = false
   #hooks: ((answer: Answer) => void)[] | undefined
@@ -72,6 +82,8 @@ export class Visit implements Outcome {
 
   constructor(downstream: Downstream, target: Target, client: Origin, ended: (visit: Visit) => void) {
     this.downstream = downstream
+    this.id = requestIdOf(downstream.head)
+    this.isGrpc = downstream.head.httpVersion === '2' && isGrpc(downstream.head.headers['content-type'])
     this.target = target
     this.client = client
     const beganMs = performance.now()
@@ -101,23 +113,33 @@ export class Visit implements Outcome {
   /** Answers in the proxy's own name. Does nothing if the request has an answer, or the client has gone. */
   answer(status: number, { cause, body = '', headers = [] }: OwnAnswer): void {
     if (this.isAnswered || this.isClosed) return
-    const bytes = Buffer.from(body)
-    const all = [...headers]
+    const isCall = this.isGrpc && status >= 400
+    const bytes = Buffer.from(isCall ? '' : body)
+    const all = isCall ? ['Content-Type', 'application/grpc', ...grpcFailure(status, String(body))] : [...headers]
     if (headerOf(all, 'content-type') === undefined) all.push('Content-Type', 'text/plain; charset=utf-8')
-    setHeader(all, 'Content-Length', String(bytes.length))
+    if (!isCall) setHeader(all, 'Content-Length', String(bytes.length))
     this.cause = cause
     try {
-      this.begin({ status, headers: all, task: undefined }, STATUS_CODES[status])
+      this.begin({ status: isCall ? 200 : status, headers: all, task: undefined }, STATUS_CODES[status])
+      this.write(bytes)
+      this.end([])
     } catch {
       this.downstream.breakOff() // an option has set a header that cannot be written
-      return
     }
-    this.write(bytes)
-    this.end([])
+    this.status = status
+  }
+
+  /** Ends a response that has begun, so that the client sees a failure. A gRPC client gets the status and the words. */
+  breakOff(status: number, words: string): void {
+    const { downstream } = this
+    this.cause ??= words
+    if (this.isGrpc && downstream.sink.writable && this.#through === undefined) this.end(grpcFailure(status, words))
+    else downstream.breakOff()
   }
 
   /** Runs the hooks on a response. */
   amend(answer: Answer): Answer {
+    if (headerOf(answer.headers, 'x-request-id') === undefined) answer.headers.push('X-Request-Id', this.id)
     if (this.#hooks !== undefined) for (const hook of this.#hooks) hook(answer)
     return answer
   }
@@ -128,14 +150,16 @@ export class Visit implements Outcome {
     this.downstream.writeHead(status, message, headers)
     this.status = status
     this.isAnswered = true
+    this.#noteGrpcStatus(headers)
     this.#through = through
-    through?.on('error', () => this.downstream.breakOff()).pipe(this.downstream.sink, { end: false })
+    if (this.downstream.sink.writableEnded) this.#through = undefined // the response may have no body
+    this.#through?.on('error', () => this.downstream.breakOff()).pipe(this.downstream.sink, { end: false })
   }
 
   /** Returns false if the writer should wait for `onDrain`. */
   write(chunk: Buffer): boolean {
     this.sentBytes += chunk.length
-    return (this.#through ?? this.downstream.sink).write(chunk)
+    return (this.#through ?? this.downstream).write(chunk)
   }
 
   onDrain(resume: () => void): void {
@@ -143,18 +167,15 @@ export class Visit implements Outcome {
   }
 
   end(trailers: readonly string[]): void {
+    this.#noteGrpcStatus(trailers)
     if (this.#through === undefined) this.downstream.end(trailers)
     else this.#through.on('end', () => this.downstream.end(trailers)).end()
   }
-}
 
-/** The first value of a header in a list of names and values. @param name In lower case. */
-export function headerOf(headers: readonly string[], name: string): string | undefined {
-  for (let index = 0; index < headers.length; index += 2) {
-    const each = headers[index] as string
-    if (each.length === name.length && each.toLowerCase() === name) return headers[index + 1]
+  #noteGrpcStatus(fields: readonly string[]): void {
+    const text = this.isGrpc ? headerOf(fields, 'grpc-status') : undefined
+    if (text !== undefined && /^\d{1,2}$/.test(text)) this.grpcStatus = Number(text)
   }
-  return undefined
 }
 
 /** Replaces all values of a header in a list of names and values. Undefined removes the header. */

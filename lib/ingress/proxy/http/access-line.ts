@@ -1,0 +1,31 @@
+/** One request as a line of JSON. The query, the cookies and all headers but `User-Agent` stay out: they may hold credentials. */
+import type { Visit } from './visit.js'
+
+/** Longer texts are cut, so that a client cannot push other lines out of the log with a few requests. */
+const textCharsMax = 512
+const plain = /^[ !#-[\]-~]*$/
+
+let latest = { atMs: 0, text: '' }
+
+/** A record as `LogBook` stores it. A request that the proxy has answered or broken off counts as `stderr`. */
+export function accessRecord(visit: Visit, atMs: number): string {
+  const { id, client, method, target, status, durationMs, sentBytes, task, cause, grpcStatus, downstream } = visit
+  const agent = visit.header('user-agent')
+  if (latest.atMs !== atMs) latest = { atMs, text: new Date(atMs).toISOString() }
+  return (
+    `${latest.text} ${cause === undefined ? 'stdout' : 'stderr'} {"status":${status},"method":"${method}","host":"${target.host}",` +
+    `"path":${quoted(target.path)},"ms":${Math.round(durationMs * 10) / 10},"bytes":${sentBytes},"client":"${client.address}",` +
+    `"scheme":"${client.scheme}","http":"${downstream.head.httpVersion}","id":"${id}"` +
+    (agent === undefined ? '' : `,"agent":${quoted(agent)}`) +
+    (grpcStatus === undefined ? '' : `,"grpcStatus":${grpcStatus}`) +
+    (cause === undefined ? '' : `,"cause":${quoted(cause)}`) +
+    (task === undefined ? '}\n' : `,"task":"${task}"}\n`)
+  )
+}
+
+/** A JSON string of printable ASCII, which can neither end a line nor steer a terminal. */
+export function quoted(whole: string): string {
+  const text = whole.length > textCharsMax ? `${whole.slice(0, textCharsMax)}...` : whole
+  if (plain.test(text)) return `"${text}"`
+  return JSON.stringify(text).replace(/[^ -~]/g, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}

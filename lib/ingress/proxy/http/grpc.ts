@@ -1,0 +1,15 @@
+/** What a proxy must know of gRPC: its clients read a failure from `grpc-status`, not from the status of HTTP. Pure. */
+
+const codes: Readonly<Record<number, number>> = { 400: 13, 401: 16, 403: 7, 404: 12, 413: 8, 431: 8, 500: 13, 504: 4 }
+const unavailable = 14
+
+/** gRPC-Web is not meant. It keeps its status in the body. */
+export function isGrpc(contentType: string | undefined): boolean {
+  return contentType !== undefined && /^application\/grpc(?:[+;]|$)/i.test(contentType)
+}
+
+/** The fields that end a call which the proxy would answer with this status. */
+export function grpcFailure(status: number, message: string): string[] {
+  const text = message.trim().slice(0, 200).toWellFormed()
+  return ['grpc-status', String(codes[status] ?? unavailable), 'grpc-message', encodeURIComponent(text)]
+}

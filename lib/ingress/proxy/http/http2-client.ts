@@ -1,0 +1,116 @@
+/** One client connection of HTTP/2: its limits and its lifetime. WebSockets are not offered, so clients use HTTP/1.1 for them. */
+import * as http2 from 'node:http2'
+import type { Socket } from 'node:net'
+import type { Counters } from '../counters.js'
+import { ignore } from '../splice.js'
+import type { Downstream } from './downstream.js'
+import { Http2Downstream } from './http2-downstream.js'
+import type { httpLimits } from './limits.js'
+
+export interface Http2World {
+  readonly counters: Counters
+  readonly limits: typeof httpLimits
+  serve(downstream: Downstream): void
+}
+
+/** `node:http` would change another spelling to capitals. */
+const methodForm = /^(?!CONNECT$)[A-Z][-A-Z_]{0,31}$/
+
+export class Http2Client {
+  readonly #world: Http2World
+  readonly #socket: Socket
+  readonly #session: http2.ServerHttp2Session
+  /** Acts only while no stream is open. */
+  #idleTimer: NodeJS.Timeout
+  #isFresh = true
+  #open = 0
+  #resetsLeft: number
+  #resetAtMs = performance.now()
+
+  constructor(socket: Socket, world: Http2World) {
+    const { streams, headers, windowBytes, responseHeadBytes, requestHeadBytes, headMs, resets } = world.limits
+    this.#world = world
+    this.#socket = socket
+    this.#resetsLeft = resets
+    this.#session = http2.performServerHandshake(socket, {
+      // HTTP/2 counts 32 further bytes for each header.
+      settings: {
+        maxConcurrentStreams: streams,
+        initialWindowSize: windowBytes,
+        maxHeaderListSize: requestHeadBytes + 32 * headers,
+      },
+      maxHeaderListPairs: headers,
+      maxSendHeaderBlockLength: 8 * responseHeadBytes,
+      // In megabytes. It includes one unsent chunk of each response, and Node refuses new streams beyond it.
+      maxSessionMemory: 32,
+      maxSessionInvalidFrames: 100,
+      maxSessionRejectedStreams: 10,
+    })
+    this.#session.setLocalWindowSize(8 * windowBytes)
+    this.#session.on('stream', (stream, fields) => this.#begin(stream, fields))
+    this.#session.on('error', ({ code }: NodeJS.ErrnoException) => {
+      if (code?.startsWith('ERR_HTTP2')) world.counters.add('malformed_requests')
+    })
+    this.#idleTimer = this.#whenIdle(headMs, () => this.finish())
+    socket.on('end', () => socket.destroy()).on('close', () => clearTimeout(this.#idleTimer))
+  }
+
+  /** Sends GOAWAY. Open streams go on, and the client sends further requests on a new connection. */
+  finish(): void {
+    this.#isFresh = false
+    this.#session.close()
+    // Node waits for the client to close.
+    this.#idleTimer = this.#whenIdle(this.#world.limits.lingerMs, () => this.#socket.destroy())
+  }
+
+  #whenIdle(ms: number, act: () => void): NodeJS.Timeout {
+    clearTimeout(this.#idleTimer)
+    return setTimeout(() => this.#open === 0 && act(), ms).unref()
+  }
+
+  #begin(stream: http2.ServerHttp2Stream, fields: http2.IncomingHttpHeaders): void {
+    const { limits, counters } = this.#world
+    stream.on('error', ignore)
+    if (stream.closed || stream.destroyed) {
+      this.#countReset()
+      return
+    }
+    if (this.#isFresh) this.#idleTimer = this.#whenIdle(limits.keepAliveMs, () => this.finish())
+    this.#isFresh = false
+    this.#open++
+    const downstream = new Http2Downstream(stream, fields)
+    stream.on('close', () => {
+      if (--this.#open === 0) this.#idleTimer.refresh()
+      if (stream.aborted && !downstream.isBrokenOff) this.#countReset()
+    })
+    // The exchange answers the first silence. A second means that the client does not read.
+    let silences = 0
+    stream.on('timeout', () => {
+      if (silences++ > 0) downstream.breakOff()
+      else if (!stream.destroyed) stream.setTimeout(limits.lingerMs)
+    })
+    stream.setTimeout(limits.silenceMs)
+    const { method = '', url = '', rawHeaders } = downstream.head
+    const headBytes = rawHeaders.reduce((sum, each) => sum + each.length, url.length)
+    const refusal = headBytes > limits.requestHeadBytes ? 431 : methodForm.test(method) ? undefined : 405
+    if (refusal === undefined) {
+      this.#world.serve(downstream)
+      return
+    }
+    counters.add('malformed_requests')
+    downstream.writeHead(refusal, undefined, ['content-length', '0'])
+    downstream.end([])
+  }
+
+  #countReset(): void {
+    const { limits, counters } = this.#world
+    if (this.#session.destroyed) return
+    const nowMs = performance.now()
+    const earned = ((nowMs - this.#resetAtMs) / 1_000) * limits.resetsPerSecond
+    this.#resetsLeft = Math.min(limits.resets, this.#resetsLeft + earned) - 1
+    this.#resetAtMs = nowMs
+    if (this.#resetsLeft >= 0) return
+    counters.add('reset_floods')
+    this.#session.destroy(new Error('too many resets'), http2.constants.NGHTTP2_ENHANCE_YOUR_CALM)
+  }
+}

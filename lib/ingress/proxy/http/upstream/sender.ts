@@ -1,0 +1,26 @@
+/** The ways to send a request to a task. Each uses a connection for one request at a time, and stops when it is destroyed. */
+import type { Duplex, Writable } from 'node:stream'
+import type { Visit } from '../visit.js'
+
+/** Headers and trailers are names and values in turn. */
+export interface Receiver {
+  onInterim(status: number, message: string, headers: readonly string[]): void
+  onHead(status: number, message: string | undefined, headers: readonly string[]): void
+  /** False asks for a pause until `Sending.resume`. */
+  onData(chunk: Buffer): boolean
+  onEnd(trailers: readonly string[]): void
+  onUpgrade(message: string, headers: string[], rest: Buffer): void
+  /** The connection can take another request. */
+  onIdle(): void
+  /** `closed`: no response was seen. `unsupported`: `node:http` can read this response. */
+  onError(error: Error, kind: 'closed' | 'broken' | 'unsupported'): void
+}
+
+export interface Sending {
+  /** Takes the request's body, if it has one. */
+  readonly body?: Writable
+  endBody?(trailers: readonly string[]): void
+  resume(): void
+}
+
+export type Sender = (connection: Duplex, visit: Visit, receiver: Receiver) => Sending

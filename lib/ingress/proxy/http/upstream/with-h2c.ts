@@ -1,0 +1,81 @@
+/**
+ * Sends a request over HTTP/2 without TLS. A connection carries one stream at a time, so the balancer, the pool and the drain count
+ * these requests as they count all others.
+ */
+import { type ClientHttp2Session, connect, constants } from 'node:http2'
+import type { Duplex } from 'node:stream'
+import { discard, ignore } from '../../splice.js'
+import { fieldsOf, listOf } from '../http2-fields.js'
+import { httpLimits } from '../limits.js'
+import { expectsContinue } from '../messages.js'
+import type { Sender } from './sender.js'
+
+/** Unread bytes of a response. */
+const windowBytes = 256 * 1024
+
+const sessions = new WeakMap<Duplex, ClientHttp2Session>()
+
+export const sendWithH2c: Sender = (connection, { method, path, headers, downstream }, receiver) => {
+  const session = sessions.get(connection) ?? sessionOn(connection)
+  const { head, body } = downstream
+  const { host, ...fields } = fieldsOf(headers)
+  Object.assign(fields, { ':method': method, ':path': path, ':scheme': 'http', ':authority': host || 'task' })
+  if (/\btrailers\b/i.test(String(head.headers.te))) fields.te = 'trailers'
+  if (expectsContinue(head)) fields.expect = '100-continue'
+  const stream = session.request(fields, { endStream: body === undefined, waitForTrailers: body !== undefined })
+  let toSend: readonly string[] = []
+  let received: readonly string[] = []
+  let bytesLeft: number | undefined
+  let isComplete = false
+  const fail = (error: Error): void => {
+    if (!isComplete) receiver.onError(error, 'closed')
+  }
+  const cut = (): void => fail(new Error(`the task ended the stream early, with code ${stream.rstCode}; does it speak h2c?`))
+  // Node would discard what a closed stream has buffered for a slow client.
+  const hangUp = (): unknown => stream.closed || connection.destroy()
+  connection.off('end', discard).on('end', hangUp)
+  stream.on('headers', (interim) => receiver.onInterim(Number(interim[':status']), '', listOf(interim)))
+  stream.on('response', (answer) => {
+    const status = Number(answer[':status'])
+    bytesLeft = method === 'HEAD' || status === 304 ? 0 : Number(answer['content-length'])
+    receiver.onHead(status, undefined, listOf(answer))
+    // Across a tunnel, an earlier listener would get the first chunk before the head.
+    stream.on('data', (chunk: Buffer) => {
+      if (bytesLeft !== undefined) bytesLeft -= chunk.length
+      if (!receiver.onData(chunk)) stream.pause()
+    })
+  })
+  stream.on('trailers', (trailers) => (received = listOf(trailers)))
+  stream.on('wantTrailers', () => stream.closed || stream.destroyed || stream.sendTrailers(fieldsOf(toSend)))
+  // Node also ends the body of a stream that was reset, or has lost its connection.
+  stream.on('end', () => {
+    if (bytesLeft === undefined || bytesLeft > 0 || (stream.rstCode ?? 0) !== constants.NGHTTP2_NO_ERROR) return
+    isComplete = true
+    receiver.onEnd(received)
+  })
+  stream.on('error', fail).on('close', () => {
+    connection.off('end', hangUp).on('end', discard)
+    if (!isComplete) cut()
+    else if (!session.closed && !session.destroyed) receiver.onIdle()
+  })
+  return {
+    body: stream,
+    endBody: (trailers) => {
+      toSend = trailers
+      stream.end()
+    },
+    resume: () => stream.resume(),
+  }
+}
+
+function sessionOn(connection: Duplex): ClientHttp2Session {
+  const session = connect('http://task', {
+    createConnection: () => connection,
+    settings: { enablePush: false, initialWindowSize: windowBytes, maxHeaderListSize: httpLimits.responseHeadBytes },
+    maxHeaderListPairs: httpLimits.responseHeadBytes / 32,
+  })
+  session.on('connect', () => session.destroyed || session.setLocalWindowSize(windowBytes))
+  session.on('error', ignore).on('close', () => connection.destroy())
+  sessions.set(connection, session)
+  return session
+}

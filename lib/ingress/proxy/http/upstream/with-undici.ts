@@ -1,0 +1,95 @@
+/** Sends a request without a body over HTTP/1.1. undici takes less processor time for it than `node:http`. */
+import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { Dispatcher } from 'undici'
+import Client from 'undici/lib/dispatcher/client.js'
+import { httpLimits } from '../limits.js'
+import { headerOf } from '../messages.js'
+import type { Receiver, Sender, Sending } from './sender.js'
+
+const clients = new WeakMap<Duplex, Client>()
+
+export const sendWithUndici: Sender = (connection, { method, path, headers }, receiver) => {
+  const handler = new Handler(connection, receiver)
+  // Without `reset`, undici would close the connection after a HEAD.
+  const options = { method, path, headers, reset: false, servername: 'task' }
+  ;(clients.get(connection) ?? clientOn(connection)).dispatch(options, handler)
+  return handler
+}
+
+function clientOn(connection: Duplex): Client {
+  let isUsed = false
+  const client = new Client('http://task', {
+    // undici overlooks a connection that it gets at once.
+    connect: (_options, done) =>
+      queueMicrotask(() => {
+        const isNew = !isUsed
+        isUsed = true
+        if (isNew) done(null, connection as Socket)
+        else done(new Error('the task closed the connection'), null)
+      }),
+    maxHeaderSize: httpLimits.responseHeadBytes,
+    headersTimeout: 0,
+    bodyTimeout: 0,
+    keepAliveTimeoutThreshold: 500,
+  })
+  clients.set(connection, client)
+  return client
+}
+
+class Handler implements Dispatcher.DispatchHandler, Sending {
+  resume = (): void => undefined
+  readonly #connection: Duplex
+  readonly #receiver: Receiver
+  /** NaN for a body without a length. */
+  #bytesLeft = Number.NaN
+
+  constructor(connection: Duplex, receiver: Receiver) {
+    this.#connection = connection
+    this.#receiver = receiver
+  }
+
+  onConnect(): void {}
+
+  onHeaders(status: number, raw: Buffer[], resume: () => void, text: string): boolean {
+    const headers = raw.map(latin1)
+    // undici has decoded the reason as UTF-8.
+    const message = text === 'OK' ? text : latin1(Buffer.from(text))
+    if (status >= 100 && status < 200) {
+      this.#receiver.onInterim(status, message, headers)
+      return true
+    }
+    this.resume = resume
+    this.#bytesLeft = Number(headerOf(headers, 'content-length'))
+    this.#receiver.onHead(status, message, headers)
+    // These have no body, but undici takes their `Content-Length` for a body that is missing.
+    if ((status === 304 || status === 204) && this.#bytesLeft > 0) this.#receiver.onEnd([])
+    return true
+  }
+
+  /** Never pauses after the last byte: if the task closed the connection meanwhile, undici would report a failure. */
+  onData(chunk: Buffer): boolean {
+    this.#bytesLeft -= chunk.length
+    return this.#receiver.onData(chunk) || this.#bytesLeft === 0
+  }
+
+  onComplete(trailers: string[] | null): void {
+    const { errored } = this.#connection
+    // undici takes a reset for the end of a body that has no length.
+    if (errored && this.#bytesLeft !== 0) this.#receiver.onError(errored, 'broken')
+    else {
+      this.#receiver.onEnd((trailers as Buffer[] | null)?.map(latin1) ?? [])
+      this.#receiver.onIdle()
+    }
+  }
+
+  onError(error: NodeJS.ErrnoException): void {
+    const isBroken = error.name === 'HTTPParserError' || error.code === 'UND_ERR_HEADERS_OVERFLOW'
+    // undici refuses a status 100 that nobody asked for. RFC 9110 §15.2 allows it.
+    this.#receiver.onError(error, error.message === 'bad response' ? 'unsupported' : isBroken ? 'broken' : 'closed')
+  }
+}
+
+function latin1(bytes: Buffer): string {
+  return bytes.toString('latin1')
+}

@@ -1,0 +1,62 @@
+/** Gathers a service's access log. Each node has the lines of the requests that it has taken. */
+import { setMaxListeners } from 'node:events'
+import { messageOf } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { LogPosition } from '../../contract/log-position.js'
+import type { LogLine, LogRequest } from '../../contract/logs.js'
+import { Channel, sizeOf, sorted, waitingCharsMax } from './merge-logs.js'
+import type { ControlWorld } from './world.js'
+
+/** A followed log asks a node again this long after it has lost the node. */
+const retryMs = 1_000
+
+/** Without `follow`, the lines are sorted by time. With `follow`, nodes that join or return are included. */
+export async function* accessLogs(
+  { store, agentLogs, clock }: Pick<ControlWorld, 'store' | 'agentLogs' | 'clock'>,
+  service: string,
+  request: LogRequest,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<LogLine> {
+  const stop = new AbortController()
+  const stopped = AbortSignal.any([stop.signal, ...(signal ? [signal] : [])])
+  setMaxListeners(0, stopped) // each node adds a listener
+  const lines = new Channel<LogLine>(waitingCharsMax, sizeOf)
+  const pumps = new Map<string, Promise<void>>()
+  const pump = async (id: string, node: string): Promise<void> => {
+    const position = new LogPosition(request)
+    let isReported = false
+    do {
+      try {
+        if (store.view().node(id)?.state === 'down') throw new Error('the node is down')
+        for await (const read of agentLogs(id, service, position.request(), stopped)) {
+          if (stopped.aborted) return
+          const line = { ...read, node, task: /,"task":"([^"]+)"\}$/.exec(read.text)?.[1] ?? '' }
+          isReported = false
+          if (position.isNew(line)) await lines.push(line)
+        }
+      } catch (error) {
+        const text = `[skein] the requests that ${node} took are unavailable: ${messageOf(error)}`
+        if (!isReported && !stopped.aborted) await lines.push({ node, task: '', stream: 'stderr', at: new Date(), text })
+        isReported = true
+      }
+      if (request.follow) await pause(clock, retryMs, stopped)
+    } while (request.follow && !stopped.aborted && store.view().node(id) !== undefined)
+  }
+  const openNew = (): void => {
+    if (store.view().service(service) === undefined) lines.end()
+    else for (const { id, name } of store.view().nodes()) if (!pumps.has(id)) pumps.set(id, pump(id, name))
+  }
+  const unsubscribe = request.follow ? store.onChange(openNew) : () => undefined
+  stopped.addEventListener('abort', () => lines.end(), { once: true })
+  try {
+    if (stopped.aborted) return
+    openNew()
+    if (request.follow) return yield* lines
+    void Promise.all(pumps.values()).then(() => lines.end())
+    const all = await sorted(lines, request.tail, ({ node }) => node)
+    yield* all.slice(Math.max(0, all.length - (request.tail ?? all.length)))
+  } finally {
+    unsubscribe()
+    stop.abort()
+  }
+}
