@@ -8,6 +8,7 @@ import { addContextCommands } from './commands/context.js'
 import { addDashboardCommand } from './commands/dashboard.js'
 import { addDemoCommand } from './commands/demo.js'
 import { addDoctorCommand } from './commands/doctor.js'
+import { addDownCommand } from './commands/down.js'
 import { addDutyCommands } from './commands/duty.js'
 import { addHistoryCommands } from './commands/events.js'
 import { addFenceCommand } from './commands/fence.js'
@@ -38,6 +39,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addDemoCommand(program, world, finish)
   addLabCommand(program, world, finish)
   addUpCommand(program, world, finish)
+  addDownCommand(program, act)
   addClusterCommands(program, act)
   addLevelCommands(program, act)
   addDoctorCommand(program, act)

@@ -30,7 +30,10 @@ export function addEngineFlags(command: Command): Command {
       'get logins to a registry from docker-credential-NAME; may be repeated',
       (helper, helpers: string[] = []) => [...helpers, helper],
     )
-    .option('--keep-tasks', 'leave containers running when this peer stops; the cluster waits 60 s for its next start')
+    .option(
+      '--keep-tasks',
+      'leave containers and their proxy running when this peer stops; the cluster waits 60 s for its next start',
+    )
     .optionsGroup('Options:')
 }
 
@@ -57,6 +60,12 @@ export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: st
       }),
     ],
   }
+}
+
+/** `skein down` needs the socket to remove the kept containers. */
+export async function rememberEngine(world: CliWorld, flags: EngineFlags, dir: string): Promise<void> {
+  const socket = flags.docker ?? world.findEngine?.()
+  if (typeof socket === 'string') await (await import('../offline/down.js')).noteEngine(dir, socket)
 }
 
 /** Otherwise the mistake would first show in a failover. */

@@ -5,6 +5,8 @@ import type { Endpoint } from '../contract/networks.js'
 import type { CatalogService, CatalogTask, CatalogUpdate } from '../model/catalog.js'
 import { isContainer } from '../model/driver-abilities.js'
 import { isFailing, isUnready } from '../model/health.js'
+import type { Node } from '../model/node.js'
+import { awaitedUntilMs } from '../model/outliving.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { stackLabel } from '../model/stack-label.js'
 import { isTerminal, rank, type Task, taskId } from '../model/task.js'
@@ -150,18 +152,27 @@ function httpOf(view: View, id: string, open: OpenSecret): Pick<CatalogService, 
 
 function taskEntryOf(view: View, task: Task): CatalogTask | undefined {
   const node = task.node === undefined ? undefined : view.node(task.node)
-  if (node === undefined || node.state === 'down' || isTerminal(task.observed)) return undefined
+  if (node === undefined || isTerminal(task.observed)) return undefined
   const canary = canaryMarksOf(view, task)
+  const [state, isAway] = [stateOf(task, canary), node.state === 'down']
+  if (isAway && !(state === 'ready' && isAwaited(view, task, node))) return undefined
   return {
     id: taskId(task),
     service: task.service,
     node: node.id,
     address: node.address,
-    state: stateOf(task, canary),
+    state: isAway ? 'draining' : state,
+    ...(isAway && { isAway }),
     ...(isFailing(task) && !isUnready(task) && { isFailing: true }),
     ...(task.observed === 'running' && isUnready(task) && { isUnready: true }),
     ...canary,
   }
+}
+
+/** The node's peer has ended but its host has not, and no replacement runs yet. */
+function isAwaited(view: View, task: Task, node: Node): boolean {
+  const template = view.spec(task.service, task.specVersion)?.task
+  return template !== undefined && awaitedUntilMs(task, template, node) !== undefined
 }
 
 function stateOf(task: Task, { isWithheld }: Pick<CatalogTask, 'isWithheld'>): CatalogTask['state'] {

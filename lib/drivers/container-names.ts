@@ -12,6 +12,8 @@ export interface NetworkBridge {
   readonly isShared?: boolean
   /** The network belongs to a namespace. Its containers reach other bridges and the nodes only on public ports. */
   readonly isWalled?: boolean
+  /** The engine drops packets between the bridge's containers, so they reach each other only through the proxy. */
+  readonly separatesContainers?: boolean
 }
 
 export interface NamedContainer {
@@ -46,6 +48,11 @@ export const listenerPorts = { from: 61_000, count: 4_500 }
 /** The upper half of the subnet, which holds the DNS server and the virtual addresses. */
 export function virtualRangeOf({ subnet: { first, size } }: NetworkBridge): Subnet {
   return { first: first + size / 2, size: size / 2 }
+}
+
+/** The address from which a container sees the connections that bypass the proxy. */
+export function directSourceOf(bridge: NetworkBridge): string {
+  return formatIPv4(virtualRangeOf(bridge).first)
 }
 
 export function dnsAddressOf(bridge: NetworkBridge): string {

@@ -96,6 +96,8 @@ export interface Unit {
   readonly host?: string | undefined
   /** Ports of 127.0.0.1 by target, such as '80/tcp', for a task whose own address the peer cannot reach. */
   readonly forwardedPorts?: Readonly<Record<string, number>> | undefined
+  /** The id of a container's first process on this host. While the peer is away, its proxy serves the container until that process ends. */
+  readonly pid?: number | undefined
   /** Removes the task's files. */
   remove(): Promise<void>
   /** Yields the task's output, oldest first. */

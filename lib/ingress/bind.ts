@@ -4,21 +4,24 @@ import { once } from 'node:events'
 import { createServer, isIPv4, type Server } from 'node:net'
 import { messageOf } from '../base/errors.js'
 import { formatClaim, type PortClaim } from '../model/port.js'
+import type { Handle } from './handles.js'
 
-/** Connections start paused and may be half open. */
-export async function bindTcp({ port, address }: PortClaim): Promise<Server> {
+/** Connections start paused and may be half open. @param inherited A socket that is bound already. */
+export async function bindTcp({ port, address }: PortClaim, inherited?: Handle): Promise<Server> {
   const keepAlive = { keepAlive: true, keepAliveInitialDelay: 60_000 }
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true, ...keepAlive })
-  await once(server.listen({ port, host: address, exclusive: true, backlog: 4_096 }), 'listening')
+  await once(server.listen(inherited ?? { port, host: address, exclusive: true }, 4_096), 'listening')
   return server
 }
 
-export async function bindUdp(claim: PortClaim): Promise<UdpSocket> {
+export async function bindUdp(claim: PortClaim, inherited?: Handle): Promise<UdpSocket> {
   const { port, address = '::' } = claim
-  const socket = createSocket(isIPv4(address) ? 'udp4' : 'udp6')
+  const own: { family?: string } = {}
+  inherited?.getsockname?.(own)
+  const socket = createSocket(isIPv4(address) || own.family === 'IPv4' ? 'udp4' : 'udp6')
   try {
     const bound = once(socket, 'listening')
-    socket.bind({ port, address, exclusive: true })
+    socket.bind(inherited ?? { port, address, exclusive: true })
     await bound
     return socket
   } catch (error) {

@@ -6,8 +6,10 @@
  * - `app/` runs for the app that embeds the peer: the clients of `peer.endpoints`, which connect to tasks or to the proxy.
  *
  * The files beside this one lie between these sides. `start-proxy` starts the program `skein-proxy`, which must lie next to it.
+ * `find-proxies` reaches the proxies that have outlived an earlier peer.
  *
  * May import: base, model, wire, discovery, contract, drivers, agent, overlay/transport. Must never know: the store, Raft, who leads.
  * @module
  */
+export { keptProxiesOf } from './find-proxies.js'
 export { Ingress } from './peer/ingress.js'

@@ -14,6 +14,8 @@ export interface OtherNodes {
   readonly silentNodes: ReadonlySet<string>
   /** The addresses of the nodes that cannot dial this node. */
   readonly mustDial: ReadonlyMap<string, string>
+  /** The addresses of the nodes that are alive and can be dialled. */
+  readonly addresses: ReadonlyMap<string, string>
   /** The addresses of all peers that have one, this peer's too. */
   readonly peers: readonly HostPort[]
 }
@@ -24,11 +26,14 @@ export function otherNodesOf(
   publishAddress?: string,
 ): OtherNodes {
   const others = members.filter(({ id }) => id !== self.id).map((each) => ({ ...each, address: each.address ?? '' }))
-  const dialled = self.address === '' ? others.filter(({ state, address }) => state === 'alive' && address !== '') : []
+  const addresses = new Map(
+    others.flatMap(({ id, state, address }) => (state === 'alive' && address !== '' ? [[id, address]] : [])),
+  )
   return {
     publishAddress: publishAddress ?? ownLoopback(self.address, others),
     silentNodes: new Set(others.filter(({ state }) => state !== 'alive').map(({ id }) => id)),
-    mustDial: new Map(dialled.map(({ id, address }) => [id, address])),
+    mustDial: self.address === '' ? addresses : new Map(),
+    addresses,
     peers: [self, ...others].flatMap(({ address }) => parseHostPort(address) ?? []),
   }
 }

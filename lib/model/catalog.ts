@@ -40,6 +40,11 @@ export interface CatalogService extends InNamespace {
   readonly isStandIn?: true
 }
 
+/** Whether every node listens for the service's clients. */
+export function isPublic({ ports, routes }: CatalogService): boolean {
+  return routes !== undefined || ports.some(({ mode, published }) => mode === 'ingress' && published !== undefined)
+}
+
 /** A task that has a node and has not ended. */
 export interface CatalogTask {
   readonly id: string
@@ -58,6 +63,8 @@ export interface CatalogTask {
   readonly canary?: 'current' | 'abandoned'
   /** The task is a canary whose share is 0. */
   readonly isWithheld?: boolean
+  /** The task is a container whose peer is away. It travels as `draining`, and is ready for a proxy that still has a tunnel there. */
+  readonly isAway?: boolean
   /** `Endpoint.ports`, once the leader has received them by gossip. Proxies do not need them. */
   readonly ports?: readonly number[]
 }

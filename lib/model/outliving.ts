@@ -11,7 +11,7 @@ type Template = Pick<ResolvedServiceSpec['task'], 'image' | 'selfFenceAfterMs'> 
 /** The wait after a crash of a peer or an engine. It covers a restart by a supervisor; a longer wait prolongs real outages. */
 export const containerWaitMs = 5_000
 /** The wait after a peer stopped and kept its containers. It covers an upgrade of skein. */
-const keptWaitMs = 60_000
+export const keptWaitMs = 60_000
 
 /** Whether a task in this state keeps running without its peer. A self-fencing task never does. */
 export function outlivesPeer(template: Template, state: TaskState, { recover }: Abilities): boolean {

@@ -80,7 +80,7 @@ export interface PeerOptions {
    * function makes one for each namespace. See docs/guides/state-machines.md.
    */
   readonly machines?: Readonly<Record<string, StateMachine<unknown, unknown> | MachineMaker>>
-  /** Makes `tasks: 'keep'` the default of every stop, also by `signal` or after a failure. Has no effect without `dir`. */
+  /** Makes `tasks: 'keep'` the default of every stop, also by `signal` or after a failure. The proxy then outlives the peer too. Has no effect without `dir`. */
   readonly keepTasks?: boolean
   /** Default: warnings and errors go to stderr, at most ten lines in ten seconds, and everything to `DEBUG=skein:*`. */
   readonly logger?: Logger

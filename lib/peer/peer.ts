@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { type Deferred, deferred } from '../base/deferred.js'
-import { messageOf, SkeinError } from '../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
 import { clusterOver } from '../client/cluster.js'
 import { CallQueue } from '../client/connection/call-queue.js'
@@ -190,8 +190,9 @@ class RunningPeer implements Peer {
       { name: 'address changes', start: () => watchAddress(state) },
       { name: 'certificate renewal', start: () => state.keyWork?.keepCertificate() },
       { name: 'early control file', start: () => startControlFileEarly(state) },
+      // A kept proxy needs its peer for new tunnels, also while there is no leader.
+      { name: 'ingress', start: () => startIngress(state, () => this.#keepsTraffic), stop: () => state.ingress?.stop() },
       { name: 'leader', start: () => state.roles?.part?.usable },
-      { name: 'ingress', start: () => startIngress(state), stop: () => state.ingress?.stop() },
       {
         name: 'agent',
         start: () => startAgent(state, this.#caller, (error) => this.#fail(error)),
@@ -207,6 +208,11 @@ class RunningPeer implements Peer {
       { name: 'undo drain', start: () => this.#undrain() }, // `#stop` ends it, before a new drain
       { name: 'restart options', start: () => this.#applyRestartOptions() },
     ]
+  }
+
+  /** A node that was removed has stopped its containers, and must not pass clients on either. */
+  get #keepsTraffic(): boolean {
+    return (this.#keepsContainers ?? true) && !isSkeinError(this.failure, 'ERR_SKEIN_REMOVED')
   }
 
   get services() {

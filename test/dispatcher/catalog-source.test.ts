@@ -3,6 +3,7 @@ import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
 import { Catalog } from '../../lib/discovery/index.js'
 import { CatalogSource } from '../../lib/dispatcher/catalog-source.js'
+import { diedNodeMessage, keptNodeMessage, stoppedNodeMessage } from '../../lib/model/node.js'
 import { taskId } from '../../lib/model/task.js'
 import type { Op } from '../../lib/store/command.js'
 import { found, node, openHarness } from '../store/harness.js'
@@ -10,7 +11,7 @@ import { found, node, openHarness } from '../store/harness.js'
 const [id, nodeId] = ['web000000000', 'node00000000']
 const spec = { name: 'web', task: { command: ['work'] }, ports: [{ published: 80 }] }
 
-async function cluster(replicas: number) {
+async function cluster(replicas: number, task: object = spec.task) {
   const { store, submit } = await openHarness()
   await submit(found)
   await submit({ op: 'cluster.level', level: 3 }, ...node(nodeId))
@@ -18,7 +19,7 @@ async function cluster(replicas: number) {
   store.onChange((changes) => void source.apply(store.view(), changes))
   const [next, table] = [source.reader(), new Catalog()]
   assert.equal(next(), undefined)
-  await submit({ op: 'service.create', id, spec })
+  await submit({ op: 'service.create', id, spec: { ...spec, task: task as typeof spec.task } })
   await submit({ op: 'tasks.create', service: id, specVersion: 1, slotFrom: 1, slotTo: replicas, desired: 'running' })
   const tasks = [...store.view().tasks()].map(({ handle }) => handle)
   await submit({ op: 'tasks.assign', tasks, nodes: tasks.map(() => nodeId) })
@@ -59,6 +60,26 @@ t.test('a worker that reads at any pace ends with the ready tasks of the tables'
     t.strictSame([table.services(), table.tasksOf(id), follow()], [[], [], undefined])
   }
   t.ok(readyCount > 100)
+})
+
+t.test('a container stays listed as away while the cluster waits for its peer', async (t) => {
+  for (const [task, message, isListed] of [
+    [{ image: 'web' }, keptNodeMessage, true],
+    [{ image: 'web' }, diedNodeMessage, true],
+    [{ image: 'web' }, stoppedNodeMessage, false],
+    [{ image: 'web' }, 'silent', false],
+    [spec.task, keptNodeMessage, false],
+  ] as const) {
+    const { submit, tasks, table, follow } = await cluster(1, task)
+    await submit({ op: 'tasks.observe', updates: tasks.map((each) => ({ task: each, state: 'running', message: '' })) })
+    await submit({ op: 'node.status', id: nodeId, state: 'down', message })
+    follow()
+    const listed = table.tasksOf(id).map(({ state, isAway }) => [state, isAway])
+    t.same(listed, isListed ? [['draining', true]] : [], message)
+    await submit({ op: 'tasks.desire', tasks, desired: 'shutdown' })
+    follow()
+    t.same(table.tasksOf(id), [])
+  }
 })
 
 t.test('a worker far behind gets the whole table, and then only what changes', async (t) => {

@@ -138,7 +138,7 @@ await t.test('a new proxy serves an address that the earlier proxy handed out bu
   const held = new AddressBook({ first: bridge.subnet.first + 512, size: 512 }).addressOf('shop_db') ?? ''
   const redirects = [{ match: { protocol: 'udp', address: '10.0.2.1', port: 53 }, toPort: 61_000 }] as const
   let owners: Rules['owners'] = new Map()
-  const world = { context: { catalog: new Catalog() } } as NetworkWorld
+  const world = { context: { catalog: new Catalog() }, direct: { portsOf: async () => [] } } as unknown as NetworkWorld
   const network = new VirtualNetwork(bridge, installScript(bridge, { owners, redirects }, ''), world)
   network.redirects.set = async (_matches, given) => {
     owners = given

@@ -16,10 +16,15 @@ export interface LabPeer {
 }
 
 /** A second call with the same engine and name starts the same node again. */
-export async function upInLab(engine: TestEngine, name: string, flags: readonly string[] = []): Promise<LabPeer> {
+export async function upInLab(
+  engine: TestEngine,
+  name: string,
+  flags: readonly string[] = [],
+  program = cliFile,
+): Promise<LabPeer> {
   const { machine, dir, socket } = engine
   const place = ['--name', name, '--dir', `${dir}/${name}`, '--listen', `${machine.address}:7946`]
-  const child = machine.spawn(process.execPath, [cliFile, 'up', ...place, '--invite', '--format', 'json', ...flags], {
+  const child = machine.spawn(process.execPath, [program, 'up', ...place, '--invite', '--format', 'json', ...flags], {
     env: { ...process.env, DOCKER_HOST: `unix://${socket}` },
   })
   const exited = once(child, 'exit')

@@ -18,13 +18,18 @@ export class UnitRunner {
     this.#path = path
   }
 
-  start(): void {
+  /** @param flags As a drop-in would add them. */
+  start(flags: readonly string[] = []): void {
     const state = `/var/lib/${this.file.words('StateDirectory')[0]}`
     mkdirSync(state, { recursive: true })
     chownSync(state, this.file.user, this.file.user)
-    this.#main = spawn('setpriv', this.#asUnit('ExecStart'), { env: { PATH: this.#path }, cwd: '/', stdio: 'ignore' })
+    this.#main = spawn('setpriv', [...this.#asUnit('ExecStart'), ...flags], {
+      env: { PATH: this.#path },
+      cwd: '/',
+      stdio: 'ignore',
+    })
     this.stopped = once(this.#main, 'exit').then(() => {
-      this.#signalAll('SIGKILL')
+      if (this.#killMode !== 'process') this.#signalAll('SIGKILL')
       if (this.file.words('ExecStopPost').length > 0)
         execFileSync('setpriv', this.#asUnit('ExecStopPost'), { env: { PATH: this.#path }, cwd: '/' })
     })
@@ -32,15 +37,19 @@ export class UnitRunner {
 
   /** The other processes are frozen first, so that none of them acts before systemd's signal would arrive. */
   async crash(): Promise<void> {
-    this.#signalAll('SIGSTOP')
+    if (this.#killMode !== 'process') this.#signalAll('SIGSTOP')
     this.#main?.kill('SIGKILL')
     await this.stopped
   }
 
   async stop(): Promise<void> {
-    if (this.file.words('KillMode')[0] === 'mixed') this.#main?.kill('SIGTERM')
+    if (this.#killMode === 'mixed' || this.#killMode === 'process') this.#main?.kill('SIGTERM')
     else this.#signalAll('SIGTERM')
     await this.stopped
+  }
+
+  get #killMode(): string | undefined {
+    return this.file.words('KillMode')[0]
   }
 
   #asUnit(key: string): readonly string[] {

@@ -84,4 +84,16 @@ t.test('under the unit for containers', async (t) => {
     t.same([(await containersOf(engine, 'fenced')).length, (await containersOf(engine, 'a_web')).length], [0, 1])
     t.match(await skein('fence'), { code: 0, text: /removed: 0/ })
   })
+
+  await t.test('with --keep-tasks, port 80 and names outlast a stop, until skein down', async (t) => {
+    const page = async () => (await fetch('http://127.0.0.1/word', { headers: { connection: 'close' } })).text()
+    unit.start(['--keep-tasks'])
+    await eventually('the peer serves again', () => page().catch(() => ''))
+    await unit.stop()
+    t.equal(await page(), 'hello')
+    t.equal(await runIn(engine, 'a_app', 'wget -qO- http://web/word'), 'hello')
+    t.match(await skein('down'), { code: 0, text: /no peer ran; containers removed: 2; proxies ended: 1/ })
+    await t.rejects(page())
+    t.same(await engine.leftovers(), [])
+  })
 })

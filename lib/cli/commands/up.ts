@@ -7,7 +7,7 @@ import { visible } from '../../base/visible.js'
 import { allNamespaces } from '../../model/namespace.js'
 import type { PeerOptions } from '../../peer/options.js'
 import { allOptions } from '../command.js'
-import { addEngineFlags, type EngineFlags, engineOptions } from '../engine-flags.js'
+import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { sayFailure } from '../failure.js'
 import { count, duration, gathered, hostPort, listenAt, pair } from '../flags.js'
@@ -106,6 +106,7 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
       ...peerOptions(world, options, dir, starting.signal),
       ...(await engineOptions(world, options, dir)),
     })
+    if (options.keepTasks) await rememberEngine(world, options, dir)
     await sayReady(world, peer, dir, format, options.invite ?? false)
     if (peer.role === 'manager') void keepJournal(world, peer, ended.signal)
     const first = await Promise.race([told.promise, peer.ended.then((error) => ({ error }))])

@@ -75,6 +75,10 @@ export class ContainerUnit implements Unit {
     return this.#inspected.NetworkSettings.Networks[NetworkMode]?.IPAddress || undefined
   }
 
+  get pid(): number | undefined {
+    return this.#inspected?.State.Pid || undefined
+  }
+
   get forwardedPorts(): Unit['forwardedPorts'] {
     if (!this.#parts.forwardsPorts) return undefined
     const bound = Object.entries(this.#inspected?.NetworkSettings.Ports ?? {})

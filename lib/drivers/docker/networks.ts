@@ -151,10 +151,18 @@ function ownBridge(
   subnet: Subnet | undefined,
 ): Bridge {
   const device = engine?.driverOptions?.['com.docker.network.bridge.name'] ?? `br-${Id.slice(0, 12)}`
+  // The engine reads this option with Go's ParseBool.
+  const isSeparate = /^[0f]/i.test(engine?.driverOptions?.['com.docker.network.bridge.enable_icc'] ?? '')
   return {
     id: Id,
     name: Name,
-    bridge: subnet && { network: id, device, subnet, ...(owner.namespace !== undefined && { isWalled: true }) },
+    bridge: subnet && {
+      network: id,
+      device,
+      subnet,
+      ...(owner.namespace !== undefined && { isWalled: true }),
+      ...(isSeparate && { separatesContainers: true }),
+    },
   }
 }
 

@@ -10,23 +10,31 @@ import type { ProxyAnswer, ProxyRequest } from '../../contract/peers/proxy.js'
 import type { AssignedTask } from '../../contract/peers/session.js'
 import { Catalog } from '../../discovery/catalog.js'
 import type { LogOptions, Unit, UnitLogLine } from '../../drivers/driver.js'
-import type { CatalogService, CatalogUpdate } from '../../model/catalog.js'
+import { type CatalogService, type CatalogUpdate, isPublic } from '../../model/catalog.js'
+import { isContainer } from '../../model/driver-abilities.js'
 import type { HttpPorts } from '../../model/http-route.js'
 import { defaultDrainMs, hasOwnAddress, isReachable } from '../../model/port.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Call } from '../channel.js'
+import { type FoundProxy, findProxies } from '../find-proxies.js'
 import { type Member, type OtherNodes, otherNodesOf } from '../other-nodes.js'
 import type { LocalTask } from '../proxy/local-tasks.js'
 import type { NodeProxy, PeerCalls, ProxyIdentity, ProxyMetrics } from '../proxy/node-proxy.js'
-import { type StartedProxy, startProxy } from '../start-proxy.js'
+import { SocketDir } from '../socket-dir.js'
+import { buildOf, type StartedProxy, startProxy } from '../start-proxy.js'
 import { type Ticket, Tickets } from '../tickets.js'
 import { AccessLogs } from './access-logs.js'
 import { type NamesWorld, NodeNames } from './node-names.js'
+import { takeOver } from './take-over.js'
 import { portInUse, TaskPorts } from './task-ports.js'
 import { watchProxy } from './watchdog.js'
 
 export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
   readonly identity: ProxyIdentity
+  /** The peer's directory. */
+  readonly dir: string | undefined
+  /** Whether the stop that has begun leaves the containers running. */
+  keepsContainers(): boolean
   /** The host:port that this peer advertises. */
   address(): string
   /** Where the access logs are kept. Undefined: in memory. */
@@ -36,6 +44,7 @@ export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
     readonly httpPorts: HttpPorts
     readonly trustedProxies: readonly string[]
     readonly trustedNetwork: boolean
+    readonly keepTasks: boolean
     readonly logger: Logger
   }
   readonly pool: LinkPool
@@ -52,6 +61,8 @@ const restartMs = 500
 const servingMs = 1_500
 /** Changes of membership within this time reach the proxy together. */
 const membersMs = 20
+/** Covers the start of a proxy and a wait for the lock of iptables. After this time the old proxy gives up its ports anyway. */
+const takeOverMs = 40_000
 
 export class Ingress implements TaskTraffic {
   readonly catalog = new Catalog()
@@ -66,6 +77,8 @@ export class Ingress implements TaskTraffic {
   /** Includes proxies that are no longer needed and only finish their connections. */
   readonly #started = new Set<StartedProxy>()
   #proxy: StartedProxy | undefined
+  /** Set if this peer's proxies outlive it. */
+  #kept: { readonly dir: string; readonly build: string } | undefined
   #metrics: ProxyMetrics = {}
   /** Cached until the membership changes. */
   #silentNodes: ReadonlySet<string> | undefined
@@ -100,8 +113,25 @@ export class Ingress implements TaskTraffic {
     return this.#longestDrainMs
   }
 
-  start(): void {
-    this.#unobserve = this.#world.membership.observe(() => void this.#sendMembersSoon())
+  /** Takes charge of the proxies that an earlier peer has left. Call nothing else meanwhile. */
+  async start(): Promise<void> {
+    const { dir, identity, membership, options } = this.#world
+    const build = options.keepTasks ? buildOf(identity) : undefined
+    if (dir !== undefined && build !== undefined) this.#kept = { dir, build }
+    const sockets = dir === undefined ? undefined : SocketDir.open(dir)
+    try {
+      if (sockets !== undefined) await this.#adopt(sockets)
+    } finally {
+      sockets?.close()
+    }
+    this.#unobserve = membership.observe(() => void this.#sendMembersSoon())
+    this.#sendMembers()
+  }
+
+  /** The agent has found the tasks that outlived the previous peer. Whatever else a kept proxy knew of is gone. */
+  recovered(tasks: ReadonlySet<string>): void {
+    for (const id of this.#tasks.keys()) if (!tasks.has(id)) this.close(id)
+    this.names.recovered()
   }
 
   /** Calls the proxy, and starts it if none runs. @throws {SkeinError} ERR_SKEIN_STOPPED; an Error if the call fails */
@@ -111,11 +141,12 @@ export class Ingress implements TaskTraffic {
     return await this.#proxy.call(method, ...args)
   }
 
-  /** Updates the proxy if one runs. Errors are only logged, because a new proxy receives the whole state. */
+  /** Updates all proxies that run. Errors are only logged, because a new proxy receives the whole state. */
   readonly #send = <Name extends keyof NodeProxy>(method: Name, ...args: Parameters<NodeProxy[Name]>): void => {
-    this.#proxy?.call(method, ...(args as never)).catch((error: unknown) => {
-      this.#world.options.logger.debug({ method, error: messageOf(error) }, 'could not update the proxy')
-    })
+    for (const proxy of this.#started)
+      proxy.call(method, ...(args as never)).catch((error: unknown) => {
+        this.#world.options.logger.debug({ method, error: messageOf(error) }, 'could not update the proxy')
+      })
   }
 
   updateCatalog(update: CatalogUpdate): void {
@@ -124,7 +155,7 @@ export class Ingress implements TaskTraffic {
     if (update.isComplete || update.removed.length > 0)
       void this.#accessLogs.keepOnly((id) => this.catalog.service(id) !== undefined)
     if (update.services.length > 0) this.#followDrainTimes(update.services)
-    if (update.services.some((service) => this.#needsProxy(service))) this.#startProxy()
+    if (update.services.some(isPublic)) this.#startProxy()
     else this.#retireIfUnused()
   }
 
@@ -158,8 +189,9 @@ export class Ingress implements TaskTraffic {
 
   drain(task: string, signal: AbortSignal): Promise<void> | undefined {
     const { drainMs = defaultDrainMs } = this.#tasks.get(task) ?? {}
-    if (!this.#tasks.delete(task) || this.#proxy === undefined) return undefined
-    return this.#atMost(drainMs, this.#proxy.call('drain', task), signal)
+    if (!this.#tasks.delete(task) || this.#started.size === 0) return undefined
+    const drains = Promise.allSettled([...this.#started].map((proxy) => proxy.call('drain', task)))
+    return this.#atMost(drainMs, drains, signal).then(() => undefined)
   }
 
   close(task: string): void {
@@ -177,6 +209,9 @@ export class Ingress implements TaskTraffic {
   /** Handles `agent.proxy`, which only managers may call. */
   async answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
     if (this.catalog.services().length === 0) return { problem: 'no service has a route or a port' }
+    if (request.type === 'hold')
+      for (const proxy of this.#started)
+        if (proxy !== this.#proxy) void this.#atMost(checkMs, proxy.call('answerLeader', request))
     return await this.call('answerLeader', request)
   }
 
@@ -199,30 +234,98 @@ export class Ingress implements TaskTraffic {
 
   /** Empty while this node passes clients to the services that it knows. */
   async whyNotServing(): Promise<readonly string[]> {
-    if (!this.catalog.services().some((service) => this.#needsProxy(service)) && this.#proxy === undefined) return []
+    if (!this.catalog.services().some(isPublic) && this.#proxy === undefined) return []
     if (this.#proxy === undefined) return ['the proxy is being started again']
     return (await this.#atMost(servingMs, this.#proxy.call('whyNotServing'))) ?? ['the proxy does not answer']
   }
 
-  /** Closes the published ports. From now on, all waits for open connections together take at most `timeoutMs`. */
+  /** Closes the published ports, unless the proxy is kept. From now on, all waits for open connections together take at most `timeoutMs`. */
   announceStop(timeoutMs: number): void {
     this.#isStopping = true
     if (this.#started.size === 0) return
-    this.#send('stopListening')
+    if (!this.#isKeeping) this.#send('stopListening')
     void pause(this.#world.clock, Math.min(timeoutMs, this.#longestDrainMs), this.#overdue.signal).then(() =>
       this.#overdue.abort(),
     )
   }
 
-  /** Lets the connections that pass through this node finish, then ends the proxy. */
+  /** Lets the connections that pass through this node finish, then ends the proxy. A kept proxy goes on instead. */
   async stop(): Promise<void> {
     this.#isStopping = true
     this.#unobserve?.()
     this.names.clients.pool.stop()
-    await this.#retire()
+    const proxy = this.#proxy
+    this.#proxy = undefined
+    // A proxy that does not answer in time decides by itself, once the peer has left.
+    const stays = this.#isKeeping && (proxy === undefined || (await this.#atMost(checkMs, proxy.call('wouldStay'))) !== false)
+    await Promise.all([...this.#started].map((each) => (stays ? each.leave() : this.#end(each))))
     await Promise.all([...this.#started].map(({ ended }) => ended))
     await this.#accessLogs.close()
     this.#overdue.abort()
+  }
+
+  get #isKeeping(): boolean {
+    return this.#kept !== undefined && this.#world.keepsContainers()
+  }
+
+  async #adopt(sockets: SocketDir): Promise<void> {
+    const { identity } = this.#world
+    let current: FoundProxy | undefined
+    for (const proxy of await findProxies(sockets, (pid) => this.#peerCalls(() => pid === this.#proxy?.pid))) {
+      const { cluster, node, isRetired } = proxy.greeting
+      const isOurs = cluster === identity.cluster && node === identity.node
+      const state = isOurs
+        ? await this.#atMost(
+            checkMs,
+            proxy.call('attach').then(() => proxy.call('state')),
+          )
+        : undefined
+      if (state === undefined) {
+        // It belongs to another node, or ends already. Its ports close at once, and its connections need no peer.
+        await this.#atMost(
+          servingMs,
+          proxy.call('end').then(() => proxy.ended),
+        )
+        proxy.leave()
+        continue
+      }
+      this.#watch(proxy)
+      if (isRetired || current !== undefined) {
+        await this.#atMost(checkMs, proxy.call('retire'))
+        continue
+      }
+      current = proxy
+      this.catalog.apply(state.catalog)
+      for (const [id, task] of state.tasks) this.#tasks.set(id, task)
+      this.#followDrainTimes(state.catalog.services)
+      this.names.adopt(state)
+    }
+    if (current === undefined) return
+    if (current.greeting.build !== this.#kept?.build && (await this.#replace(current, sockets))) return
+    this.#proxy = current
+    this.#sendState()
+  }
+
+  /** Resolves with false if the new proxy cannot start. The old one then stays in charge. */
+  async #replace(old: StartedProxy, sockets: SocketDir): Promise<boolean> {
+    const { logger } = this.#world.options
+    const next = this.#spawn()
+    if ((await this.#atMost(takeOverMs, next.call('isRetired'))) === undefined) {
+      logger.warn({}, 'the proxy of this build does not start, so the earlier proxy goes on')
+      next.kill()
+      return false
+    }
+    this.#proxy = next
+    const outcome = takeOver(old, next, sockets, () => this.#sendState()).then(() => null, messageOf)
+    const failure = await this.#atMost(takeOverMs, outcome)
+    if (failure !== null) {
+      logger.warn({ why: failure ?? 'no answer' }, 'the new proxy could not take over the listeners, and opens them anew')
+      this.#sendState()
+      void this.#atMost(takeOverMs, next.call('tookOver'))
+    }
+    await this.#outlive(next)
+    await this.#atMost(checkMs, old.call('retire'))
+    return true
   }
 
   #followDrainTimes(services: readonly CatalogService[]): void {
@@ -235,22 +338,38 @@ export class Ingress implements TaskTraffic {
     }
   }
 
-  #needsProxy({ ports, routes }: CatalogService): boolean {
-    return routes !== undefined || ports.some(({ mode, published }) => mode === 'ingress' && published !== undefined)
-  }
-
   #needsProxyFor({ ports }: LocalTask): boolean {
     return this.#world.address() === '' || ports.some(({ isProxied }) => isProxied)
   }
 
   #startProxy(): void {
     if (this.#proxy !== undefined || this.#isStopping) return
-    const proxy: StartedProxy = startProxy(
-      this.#world.identity,
-      this.#peerCalls(() => proxy === this.#proxy),
-    )
+    const proxy = this.#spawn()
     this.#metrics = {}
     this.#proxy = proxy
+    this.#sendState()
+    void this.#outlive(proxy)
+  }
+
+  #spawn(): StartedProxy {
+    const peer = this.#peerCalls(() => proxy === this.#proxy)
+    const proxy: StartedProxy = startProxy(this.#world.identity, peer, { isKept: this.#kept !== undefined })
+    this.#watch(proxy)
+    return proxy
+  }
+
+  /** Call once the proxy has the whole state. Until then the next peer must not find it. */
+  async #outlive(proxy: StartedProxy): Promise<void> {
+    if (this.#kept === undefined) return
+    const kept = proxy.call('outlive', this.#kept.dir, this.#kept.build)
+    const why = await this.#atMost(
+      checkMs,
+      kept.then(() => undefined, messageOf),
+    )
+    if (why !== undefined) this.#world.options.logger.warn({ why }, 'the proxy will not outlive this peer')
+  }
+
+  #watch(proxy: StartedProxy): void {
     this.#started.add(proxy)
     let frozen: string | undefined
     void proxy.ended.then((why) => this.#proxyEnded(proxy, frozen ?? why))
@@ -258,6 +377,9 @@ export class Ingress implements TaskTraffic {
       frozen = 'it no longer answered, so the peer killed it'
       proxy.kill()
     })
+  }
+
+  #sendState(): void {
     this.#send('setHttpPorts', this.#world.options.httpPorts)
     this.#send('setTrustedProxies', this.#world.options.trustedProxies)
     this.#sendMembers()
@@ -269,6 +391,14 @@ export class Ingress implements TaskTraffic {
   #peerCalls(isCurrent: () => boolean): PeerCalls {
     return {
       fetchTicket: (node, address) => this.#tickets.fetch(node, address),
+      inherit: async (key, handle) => {
+        const proxy = this.#proxy
+        try {
+          await proxy?.call('inherit', key, handle)
+        } finally {
+          if (proxy === undefined || proxy.pid !== undefined) handle.close() // another process has its own copy
+        }
+      },
       warn: (fields, message) => this.#world.options.logger.warn(fields, message),
       taskLeft: (task) => this.names.clients.pool.leave(task),
       storeAccessRecords: (records) => this.#accessLogs.append(records),
@@ -290,14 +420,14 @@ export class Ingress implements TaskTraffic {
 
   #retireIfUnused(): void {
     if (this.names.needsProxy) return
-    if (this.#proxy !== undefined && this.#tasks.size === 0 && this.catalog.services().length === 0) void this.#retire()
+    if (this.#proxy === undefined || this.#tasks.size > 0 || this.catalog.services().length > 0) return
+    void this.#end(this.#proxy)
+    this.#proxy = undefined
   }
 
-  async #retire(): Promise<void> {
-    const proxy = this.#proxy
-    if (proxy === undefined) return
-    this.#proxy = undefined
-    await this.#atMost(this.#longestDrainMs, proxy.call('finish'))
+  async #end(proxy: StartedProxy): Promise<void> {
+    const finished = proxy.pid === undefined ? proxy.call('finish') : proxy.call('end').then(() => proxy.ended)
+    await this.#atMost<unknown>(this.#longestDrainMs, finished)
     proxy.kill()
   }
 
@@ -335,7 +465,10 @@ export class Ingress implements TaskTraffic {
   }
 }
 
-function localTaskOf({ service, spec, ownPorts = [] }: AssignedTask, unit: Pick<Unit, 'host' | 'forwardedPorts'>): LocalTask {
+function localTaskOf(
+  { service, spec, ownPorts = [] }: AssignedTask,
+  unit: Pick<Unit, 'host' | 'forwardedPorts' | 'pid'>,
+): LocalTask {
   const isIsolated = hasOwnAddress(spec)
   const ports = (spec.ports ?? []).map((port, index) => {
     const own = ownPorts[index] ?? port.target ?? 0
@@ -348,6 +481,7 @@ function localTaskOf({ service, spec, ownPorts = [] }: AssignedTask, unit: Pick<
   return {
     service,
     ports: hasAddress ? ports : [],
+    pid: isContainer(spec) && spec.selfFenceAfterMs === undefined ? unit.pid : undefined,
     ownHost: isIsolated && unit.forwardedPorts === undefined ? unit.host : undefined,
   }
 }

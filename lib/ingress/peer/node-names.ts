@@ -6,7 +6,7 @@ import type { NamedContainer } from '../../drivers/container-names.js'
 import type { ServiceVariable } from '../../model/catalog.js'
 import { type ClientsWorld, ServiceClients } from '../app/service-clients.js'
 import type { Call } from '../channel.js'
-import type { NodeProxy } from '../proxy/node-proxy.js'
+import type { NodeProxy, ProxyState } from '../proxy/node-proxy.js'
 import { type AddressesWorld, LocalAddresses } from './local-addresses.js'
 
 export interface NamesWorld extends AddressesWorld, Omit<ClientsWorld, 'openGateway' | 'openAddress'> {
@@ -18,12 +18,16 @@ export interface NamesWorld extends AddressesWorld, Omit<ClientsWorld, 'openGate
 
 /** Covers the start of a proxy and a wait for the lock of iptables. */
 const answerMs = 40_000
+/** The user of the addresses that were read back from a kept proxy. */
+const earlierPeer = 'earlier peer'
 
 export class NodeNames implements TaskNames {
   readonly clients: ServiceClients
   readonly #world: NamesWorld
   readonly #addresses: LocalAddresses
   readonly #containers = new Map<string, NamedContainer>()
+  /** The containers of a kept proxy that their driver has not reported since. */
+  readonly #unconfirmed = new Set<string>()
   #hasRunContainers = false
 
   constructor(world: NamesWorld) {
@@ -45,7 +49,25 @@ export class NodeNames implements TaskNames {
     return this.#hasRunContainers || this.#addresses.all().length > 0
   }
 
-  async setContainer(task: string, container: NamedContainer | undefined): Promise<void> {
+  adopt({ containers, addresses }: ProxyState): void {
+    for (const [task, container] of containers) {
+      this.#containers.set(task, container)
+      this.#unconfirmed.add(task)
+      this.#hasRunContainers = true
+    }
+    this.#addresses.hold(earlierPeer, addresses)
+  }
+
+  /** Drops what was adopted and belongs to no recovered task. */
+  recovered(): void {
+    for (const task of this.#unconfirmed) this.setContainer(task, undefined).catch(() => undefined) // as in `resend`
+    this.release(earlierPeer)
+  }
+
+  async setContainer(task: string, given: NamedContainer | undefined): Promise<void> {
+    // A driver that recovers a container reports its bridges first. The container must keep its addresses meanwhile.
+    const container = given && this.#unconfirmed.has(task) ? { ...this.#containers.get(task), ...given } : given
+    this.#unconfirmed.delete(task)
     if (container !== undefined) this.#containers.set(task, container)
     else if (!this.#containers.delete(task)) return
     const { call, atMost } = this.#world
@@ -76,7 +98,7 @@ export class NodeNames implements TaskNames {
   /** Gives a new proxy the whole state. */
   resend(): void {
     // The proxy tries again by itself, and warns.
-    for (const [task, container] of this.#containers) this.setContainer(task, container).catch(() => undefined)
+    for (const [task, container] of this.#containers) this.#world.call('setContainer', task, container).catch(() => undefined)
     if (this.#addresses.all().length > 0) void this.#sendAddresses()
   }
 

@@ -6,12 +6,14 @@ import type { Dialer } from './dialer.js'
 import type { Listeners } from './listeners.js'
 import type { LocalTasks, TaskConnection } from './local-tasks.js'
 import type { OpenConnections } from './open-connections.js'
+import type { Sockets } from './sockets.js'
 
 export interface ProxyContext {
   readonly catalog: Catalog
   readonly balancer: Balancer
   readonly dialer: Dialer
   readonly listeners: Listeners
+  readonly sockets: Sockets
   readonly local: LocalTasks
   readonly passages: OpenConnections<Passage>
   readonly counters: Counters
@@ -36,4 +38,6 @@ export interface ProxyPart {
   refresh(): void
   /** Called when the proxy is about to end. The part closes idle clients, and busy clients once they are served. */
   finish?(): void
+  /** Called when another proxy has taken over the listeners. The part cuts nothing, but asks its clients to reconnect. */
+  retire?(): void
 }

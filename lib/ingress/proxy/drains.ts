@@ -1,21 +1,31 @@
 /** Waits for connections before a task or this node stops. `drain-rules` decides which connections count. */
 import type { Passage, ProxyContext } from './context.js'
-import { closesStreams, type Drain, waitsFor } from './drain-rules.js'
+import { type Activity, closesStreams, type Drain, waitsFor } from './drain-rules.js'
 import type { LocalTask } from './local-tasks.js'
 import { activityOf } from './splice.js'
 
 /** A drain notices a connection that has fallen silent this much later at most. Each look visits all its connections. */
 const lookMs = 100
 
+/** The connections that the kernel carries to a container of this node. */
+export interface DirectConnections {
+  /** Resolves when new connections to the task take the proxy. */
+  closeDirect(task: string): Promise<void>
+  /** Undefined if there is none. */
+  directActivityOf(task: string): Promise<Activity | undefined>
+}
+
 export class Drains {
   readonly #context: ProxyContext
   readonly #closeStreamsEverywhere: (task: string) => void
+  readonly #direct: DirectConnections
   #stoppingSinceMs: number | undefined
   #closer: NodeJS.Timeout | undefined
 
   /** @param closeStreamsEverywhere Makes every node, this one too, call `closeStreamsTo`. */
-  constructor(context: ProxyContext, closeStreamsEverywhere: (task: string) => void) {
+  constructor(context: ProxyContext, direct: DirectConnections, closeStreamsEverywhere: (task: string) => void) {
     this.#context = context
+    this.#direct = direct
     this.#closeStreamsEverywhere = closeStreamsEverywhere
   }
 
@@ -24,11 +34,15 @@ export class Drains {
     const task = this.#context.local.remove(id)
     if (task === undefined) return
     const beganMs = performance.now()
-    while (task.open.size > 0) {
+    await this.#direct.closeDirect(id)
+    for (;;) {
+      const direct = await this.#direct.directActivityOf(id)
+      if (task.open.size === 0 && direct === undefined) return
       const isOutage = this.#stoppingSinceMs !== undefined || !this.#hasSubstitute(id, task)
       const drain = { drainMs: task.drainMs, isOutage, elapsedMs: performance.now() - beganMs }
       if (closesStreams(drain)) this.#closeStreamsEverywhere(id)
-      if (!task.open.all().some(({ carries, socket }) => waitsFor(drain, carries, activityOf(socket)))) return
+      const isProxiedBusy = task.open.all().some(({ carries, socket }) => waitsFor(drain, carries, activityOf(socket)))
+      if (!isProxiedBusy && (direct === undefined || !waitsFor(drain, 'session', direct))) return
       await task.open.emptied(lookMs)
     }
   }

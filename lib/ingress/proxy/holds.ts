@@ -2,7 +2,7 @@ import { type Deferred, deferred } from '../../base/deferred.js'
 
 /** The services whose new requests and connections have to wait. */
 export class Holds {
-  readonly #held = new Map<string, { readonly ended: Deferred<void>; readonly timer: NodeJS.Timeout }>()
+  readonly #held = new Map<string, { readonly ended: Deferred<void>; readonly timer: NodeJS.Timeout; readonly untilMs: number }>()
   readonly #observers = new Set<(service: string) => void>()
 
   onBegin(observer: (service: string) => void): void {
@@ -15,8 +15,18 @@ export class Holds {
     clearTimeout(timer)
     this.#held.delete(service)
     if (forMs === 0) ended.resolve()
-    else this.#held.set(service, { ended, timer: setTimeout(() => this.set(service, 0), forMs).unref() })
+    else
+      this.#held.set(service, {
+        ended,
+        untilMs: performance.now() + forMs,
+        timer: setTimeout(() => this.set(service, 0), forMs).unref(),
+      })
     if (forMs > 0) for (const observer of this.#observers) observer(service)
+  }
+
+  /** The time that is left, by service. */
+  remainingMs(): ReadonlyMap<string, number> {
+    return new Map([...this.#held].map(([service, { untilMs }]) => [service, Math.max(1, untilMs - performance.now())]))
   }
 
   has(service: string): boolean {

@@ -5,10 +5,11 @@ import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { deferred } from '../../base/deferred.js'
 import { formatClaim, type PortClaim } from '../../model/port.js'
-import { bindTcp, bindUdp, describeBindError } from '../bind.js'
+import { describeBindError } from '../bind.js'
 import type { Counters } from './counters.js'
 import { OpenConnections } from './open-connections.js'
 import { PortLock } from './port-lock.js'
+import type { Sockets } from './sockets.js'
 import { ignore, reset } from './splice.js'
 
 export interface Wanted extends PortClaim {
@@ -29,6 +30,7 @@ export interface ListenersWorld {
   readonly cluster: string
   readonly nodeName: string
   readonly counters: Counters
+  readonly sockets: Sockets
   warn(message: string): void
 }
 
@@ -45,6 +47,7 @@ export class Listeners {
   readonly #world: ListenersWorld
   readonly #byOwner = new Map<string, Map<string, PortListener>>()
   #isAllowed: (port: Wanted) => boolean = () => true
+  #isFrozen = false
 
   constructor(world: ListenersWorld) {
     this.#world = world
@@ -52,6 +55,7 @@ export class Listeners {
 
   /** Sets all ports of one owner. Closing a port leaves its TCP connections open. */
   want(owner: string, ports: readonly Wanted[]): void {
+    if (this.#isFrozen && ports.some(this.#isAllowed)) return
     const wanted = new Map(ports.filter(this.#isAllowed).map((port) => [formatClaim(port), port]))
     const listeners = this.#byOwner.get(owner) ?? new Map<string, PortListener>()
     this.#byOwner.set(owner, listeners)
@@ -91,6 +95,11 @@ export class Listeners {
   /** Closes all ports for good. */
   close(): void {
     this.#restrict(() => false)
+  }
+
+  /** Opens no further port, and ignores changes of the open ones. */
+  freeze(): void {
+    this.#isFrozen = true
   }
 
   /** Closes the shared ports for good. Those are the ports that clients outside the cluster use. */
@@ -145,7 +154,9 @@ class PortListener {
     const { signal } = this.#closing
     const lock = new PortLock(this.#world.cluster, formatClaim(this.wanted))
     while (!signal.aborted) {
-      const release = this.wanted.isShared ? await lock.take() : ignore
+      const isInherited = this.#world.sockets.isInherited(this.wanted)
+      if (isInherited && this.wanted.isShared) void lock.holdWhenFree(signal)
+      const release = this.wanted.isShared && !isInherited ? await lock.take() : ignore
       try {
         if (release === undefined) await lock.wait(() => this.#settle({ state: 'shared' }), signal)
         else await this.#listen(signal)
@@ -158,7 +169,7 @@ class PortListener {
   }
 
   async #listen(signal: AbortSignal): Promise<void> {
-    const bound = await (this.wanted.protocol === 'tcp' ? bindTcp(this.wanted) : bindUdp(this.wanted))
+    const bound = await this.#world.sockets.open(this.wanted)
     // A failed accept or send costs one client, not the port.
     bound.on('error', () => this.#world.counters.add('socket_errors'))
     if ('send' in bound) this.wanted.onSocket?.(bound)

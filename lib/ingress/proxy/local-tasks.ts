@@ -26,6 +26,8 @@ export interface LocalTask {
   readonly ports: readonly LocalPort[]
   /** A container's own address, on which undeclared ports are reached too. */
   readonly ownHost: string | undefined
+  /** The first process of a container that outlives the peer. */
+  readonly pid?: number | undefined
   /** Its last health probe failed. */
   readonly isUnhealthy?: boolean
   /** It fails its ready check. Its own node refuses connections, so this holds while no manager can update the catalog. */

@@ -20,6 +20,7 @@ export class LoopbackPorts implements ProxyPart {
   readonly #context: ProxyContext
   readonly #token = randomUUID()
   #gateway: Promise<Server> | undefined
+  addresses: readonly LocalAddress[] = []
 
   /** @param left Reports a task that must get no more requests, once the app has used the gateway. */
   constructor(context: ProxyContext, left: (task: string) => void) {
@@ -34,6 +35,7 @@ export class LoopbackPorts implements ProxyPart {
   /** Resolves when the ports are open. */
   async setAddresses(addresses: readonly LocalAddress[]): Promise<void> {
     const { listeners } = this.#context
+    this.addresses = addresses
     const wanted = addresses.map((each) => ({
       ...loopback,
       port: each.localPort,
@@ -59,6 +61,10 @@ export class LoopbackPorts implements ProxyPart {
 
   finish(): void {
     this.#gateway?.then((server) => server.close(), ignore)
+  }
+
+  retire(): void {
+    this.finish()
   }
 
   #forward(client: Socket, { namespace, service: name, portName }: LocalAddress): void {

@@ -6,19 +6,22 @@ import type { ProxyAnswer, ProxyRequest } from '../../contract/peers/proxy.js'
 import { Balancer, Catalog } from '../../discovery/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'
 import { addressMatcher } from '../../model/address-ranges.js'
-import type { CatalogUpdate } from '../../model/catalog.js'
+import { type CatalogTask, type CatalogUpdate, isPublic } from '../../model/catalog.js'
 import type { HttpPorts } from '../../model/http-route.js'
 import type { Call } from '../channel.js'
 import type { LocalAddress } from '../destination.js'
 import type { Gateway } from '../gateway-protocol.js'
+import type { Handle } from '../handles.js'
 import type { OtherNodes } from '../other-nodes.js'
 import type { Ticket } from '../tickets.js'
+import { withAwayTasks } from './away-tasks.js'
 import type { ProxyContext, ProxyPart } from './context.js'
 import { Counters } from './counters.js'
 import { Dialer } from './dialer.js'
 import { Drains } from './drains.js'
 import { HttpRoutes } from './http/http-routes.js'
 import { answerLeader } from './http/leader-requests.js'
+import { passwordChecks } from './http/options/password-checks.js'
 import { type AccessRecords, RequestTrace } from './http/request-trace.js'
 import { Listeners } from './listeners.js'
 import { type LocalTask, LocalTasks } from './local-tasks.js'
@@ -28,7 +31,8 @@ import { Wall } from './names/wall.js'
 import { OpenConnections } from './open-connections.js'
 import { type Obstacle, PublishedPorts } from './published-ports.js'
 import { whyNotServing } from './serving.js'
-import { ignore, splice } from './splice.js'
+import { Sockets } from './sockets.js'
+import { ignore, spliceOnConnect } from './splice.js'
 import type { Notice, TunnelUser } from './tunnel/tunnel.js'
 import { Tunnels } from './tunnel/tunnels.js'
 
@@ -42,6 +46,8 @@ export interface ProxyIdentity {
 /** The calls that a proxy makes to its peer. */
 export interface PeerCalls {
   fetchTicket(node: string, address: string): Promise<Ticket>
+  /** Passes a listening socket on to the proxy's successor. */
+  inherit(key: string, handle: Handle): Promise<void>
   warn(fields: Readonly<Record<string, unknown>>, message: string): void
   /** The app must send this task no more requests. */
   taskLeft(task: string): void
@@ -51,7 +57,21 @@ export interface PeerCalls {
 
 export type ProxyMetrics = Readonly<Record<string, number | Readonly<Record<string, number>>>>
 
+/** What a restarted peer reads back from a kept proxy. It serves until the peer has a session and has found its containers. */
+export interface ProxyState {
+  readonly catalog: CatalogUpdate
+  readonly tasks: ReadonlyMap<string, LocalTask>
+  readonly containers: ReadonlyMap<string, NamedContainer>
+  readonly addresses: readonly LocalAddress[]
+}
+
+/** In a cluster with at most this many other nodes, a kept proxy opens all tunnels in advance. Without its peer it can open none. */
+const meshNodesMax = 32
+/** A retired proxy can still answer datagrams for this long. It covers a forwarded DNS query. */
+const repliesMs = 5_000
+
 export class NodeProxy {
+  readonly #node: string
   readonly #peer: Call<PeerCalls>
   readonly #context: ProxyContext
   readonly #http: HttpRoutes
@@ -62,19 +82,27 @@ export class NodeProxy {
   readonly #loopback: LoopbackPorts
   readonly #parts: readonly ProxyPart[]
   readonly #drains: Drains
+  /** The tasks whose peers are away, by id. */
+  readonly #away = new Map<string, CatalogTask>()
   readonly #ticker = setInterval(() => this.#tick(), 1_000)
   #otherNodes: OtherNodes | undefined
   #reported: unknown
   #isTrusted = addressMatcher([])
+  #isKept = false
+  /** `retired`: another proxy listens. `closed`: the last datagrams are answered too. `finished`: the proxy is about to end. */
+  #phase: 'serving' | 'retired' | 'closed' | 'finished' = 'serving'
 
   constructor({ cluster, node, name }: ProxyIdentity, peer: Call<PeerCalls>) {
+    this.#node = node
     this.#peer = peer
+    const sockets = new Sockets()
     const [catalog, local, counters] = [new Catalog(), new LocalTasks(), new Counters()]
     const balancer = new Balancer(catalog, Math.random)
     this.#tunnels = new Tunnels({
       fetchTicket: (other, address) => peer('fetchTicket', other, address),
       userFor: (other) => this.#tunnelUser(other),
       lost: () => counters.add('lost_tunnels'),
+      changed: () => this.#followAwayTasks(),
       isSilent: (other) => balancer.silentNodes.has(other),
     })
     const warn = (message: string): void => void peer('warn', {}, message).catch(ignore)
@@ -84,13 +112,13 @@ export class NodeProxy {
       local,
       passages: new OpenConnections(),
       counters,
+      sockets,
       warn,
       isTrusted: (address) => this.#isTrusted(address),
       dialer: new Dialer({ node, catalog, balancer, local, counters, tunnels: this.#tunnels }),
-      listeners: new Listeners({ cluster, nodeName: name, counters, warn }),
+      listeners: new Listeners({ cluster, nodeName: name, counters, sockets, warn }),
       publishAddress: () => this.#otherNodes?.publishAddress,
     }
-    this.#drains = new Drains(this.#context, (task) => this.#announce(task, 'closeStreams'))
     this.#published = new PublishedPorts(this.#context)
     this.#virtual = new VirtualNetworks(
       this.#context,
@@ -101,6 +129,7 @@ export class NodeProxy {
         peers: () => this.#otherNodes?.peers ?? [],
       }),
     )
+    this.#drains = new Drains(this.#context, this.#virtual, (task) => this.#announce(task, 'closeStreams'))
     this.#loopback = new LoopbackPorts(this.#context, (task) => void peer('taskLeft', task).catch(ignore))
     this.#trace = new RequestTrace(this.#context, (records) => peer('storeAccessRecords', records))
     this.#http = new HttpRoutes(this.#context, this.#trace)
@@ -108,13 +137,19 @@ export class NodeProxy {
   }
 
   updateCatalog(update: CatalogUpdate): void {
-    this.#context.catalog.apply(update)
+    for (const id of update.isComplete ? [...this.#away.keys()] : update.removed) this.#away.delete(id)
+    for (const task of update.tasks) {
+      if (task.isAway) this.#away.set(task.id, task)
+      else this.#away.delete(task.id)
+    }
+    this.#context.catalog.apply({ ...update, tasks: withAwayTasks(update.tasks, (node) => this.#reaches(node)) })
+    this.#judgeSilence()
     this.#refresh()
   }
 
   setOtherNodes(otherNodes: OtherNodes): void {
     this.#otherNodes = otherNodes
-    this.#context.balancer.silentNodes = otherNodes.silentNodes
+    this.#judgeSilence()
     this.#refresh()
   }
 
@@ -177,12 +212,101 @@ export class NodeProxy {
     return this.#trace.flush()
   }
 
-  answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
-    return answerLeader(this.#context, this.#http, request)
+  async answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
+    const answer = await answerLeader(this.#context, this.#http, request)
+    if (request.type === 'hold') await this.#virtual.settle() // a direct connection would pass the hold
+    return answer
   }
 
   dismiss(nodes: readonly string[]): void {
     for (const node of nodes) this.#tunnels.close(node)
+  }
+
+  /** From now on the proxy provides in advance for what it cannot get without its peer. */
+  prepareToOutlive(): void {
+    this.#isKept = true
+    this.#refresh()
+  }
+
+  state(): ProxyState {
+    const { catalog, local } = this.#context
+    const tasks = new Map([...local.all].map(([id, task]) => [id, { ...task, open: undefined }]))
+    return { catalog: catalog.snapshot(), tasks, containers: this.#virtual.containers, addresses: this.#loopback.addresses }
+  }
+
+  peerReturned(): void {
+    this.#reported = undefined
+    if (this.#phase === 'serving') this.#virtual.thaw()
+  }
+
+  /** The containers of this node that still run. */
+  countContainers(): number {
+    const ofTasks = [...this.#context.local.all.values()].map(({ pid }) => pid)
+    const ofNames = [...this.#virtual.containers.values()].map(({ running }) => running?.pid)
+    return [...new Set([...ofTasks, ...ofNames])].filter(isRunning).length
+  }
+
+  /** Without a peer, nobody else reports the end of a task. Tasks other than containers end with the peer. */
+  forgetEnded(): void {
+    for (const [id, { pid }] of this.#context.local.all) if (!isRunning(pid)) this.setTask(id, undefined)
+    for (const [id, { running, isStarting }] of this.#virtual.containers)
+      if (!isStarting && !isRunning(running?.pid)) this.setContainer(id, undefined).catch(ignore) // nobody can be told
+  }
+
+  servesOtherNodes(): boolean {
+    const { catalog, balancer } = this.#context
+    const isServed = ({ id, node }: CatalogTask): boolean => balancer.isOffered(id) && this.#tunnels.reaches(node)
+    return catalog.services().some((service) => isPublic(service) && catalog.ready(service.id).some(isServed))
+  }
+
+  /** Shares the listening sockets with a successor, and leaves the firewall to it. This proxy accepts clients until `retire`. */
+  async handOver(): Promise<{ readonly tunnels: readonly string[]; readonly holds: ReadonlyMap<string, number> }> {
+    await this.#virtual.freeze()
+    await Promise.all([...this.#context.sockets.handles()].map(([key, handle]) => this.#peer('inherit', key, handle)))
+    return { tunnels: this.#tunnels.nodes(), holds: this.#context.dialer.holds.remainingMs() }
+  }
+
+  inherit(key: string, handle: Handle): void {
+    this.#context.sockets.inherit(key, handle)
+  }
+
+  offerDetour(node: string, socket: Socket): void {
+    this.#tunnels.offerDetour(node, socket)
+  }
+
+  useDetour(node: string, socket: Socket): void {
+    this.#tunnels.useDetour(node, socket)
+  }
+
+  /** Resolves when this proxy serves all sockets that it has inherited and wants. */
+  async tookOver(): Promise<void> {
+    await this.#virtual.settle()
+    this.#context.sockets.dropUnclaimed()
+  }
+
+  /** Accepts no more clients, and serves the present ones for as long as they stay. */
+  retire(): void {
+    if (this.#phase !== 'serving') return
+    this.#phase = 'retired'
+    void this.#virtual.freeze()
+    this.#context.listeners.freeze()
+    this.#context.sockets.retire()
+    for (const part of this.#parts) part.retire?.()
+    this.#refresh()
+    setTimeout(() => {
+      if (this.#phase === 'retired') this.#phase = 'closed'
+      this.#context.listeners.close()
+      this.#virtual.finish()
+    }, repliesMs).unref()
+  }
+
+  isRetired(): boolean {
+    return this.#phase !== 'serving'
+  }
+
+  /** True once a retired proxy has no connection left. */
+  isDone(): boolean {
+    return this.#phase === 'closed' && this.#context.listeners.clients.size === 0 && this.#tunnels.isIdle
   }
 
   /** Closes the published ports. Other parts go on, because draining tasks may still call other services. */
@@ -193,11 +317,13 @@ export class NodeProxy {
 
   /** Closes all ports, and resolves when no connection is left that a drain waits for. */
   async finish(): Promise<void> {
+    this.#phase = 'finished'
+    this.#tunnels.keep(new Map())
     this.#context.listeners.close()
     for (const part of this.#parts) part.finish?.()
     await this.#drains.ofNode()
     await this.#trace.flush()
-    await this.#tunnels.end()
+    await Promise.all([this.#tunnels.end(), this.#virtual.freeze()])
   }
 
   /** Closes every socket at once. */
@@ -220,9 +346,40 @@ export class NodeProxy {
   }
 
   #refresh(): void {
-    const hasTasks = this.#context.local.all.size > 0
-    this.#tunnels.keep((hasTasks && this.#otherNodes?.mustDial) || new Map())
+    this.#tunnels.keep(this.#wantedTunnels())
+    if (this.#isKept && this.#context.catalog.services().some(({ users }) => users !== undefined)) passwordChecks.keep()
     for (const part of this.#parts) part.refresh()
+  }
+
+  /** Another node prefers its newest tunnel, so a retired proxy that dialled would draw new connections. */
+  #wantedTunnels(): ReadonlyMap<string, string> {
+    const { local, catalog } = this.#context
+    if (this.#otherNodes === undefined || this.#phase !== 'serving') return new Map()
+    const { mustDial, addresses } = this.#otherNodes
+    if (local.all.size > 0 && mustDial.size > 0) return mustDial
+    if (this.#isKept && addresses.size <= meshNodesMax && catalog.services().length > 0) return addresses
+    return new Map(
+      this.#tunnels.nodes().flatMap((node) => {
+        const address = this.#tunnels.hasDetour(node) ? addresses.get(node) : undefined
+        return address === undefined ? [] : [[node, address]]
+      }),
+    )
+  }
+
+  #reaches(node: string): boolean {
+    return node === this.#node || this.#tunnels.reaches(node)
+  }
+
+  #followAwayTasks(): void {
+    if (this.#away.size > 0) this.updateCatalog({ isComplete: false, services: [], tasks: [...this.#away.values()], removed: [] })
+  }
+
+  /** The failure detector watches peers. A proxy that has outlived its peer is not silent. */
+  #judgeSilence(): void {
+    const { silentNodes = new Set<string>() } = this.#otherNodes ?? {}
+    const serving = new Set([...this.#away.values()].flatMap(({ node }) => (this.#reaches(node) ? node : [])))
+    this.#context.balancer.silentNodes =
+      serving.size === 0 ? silentNodes : new Set([...silentNodes].filter((node) => !serving.has(node)))
   }
 
   #tunnelUser(node: string): TunnelUser {
@@ -234,14 +391,7 @@ export class NodeProxy {
         if (port.protocol === 'tcp') passages.add(stream, { socket: stream, carries, service })
         try {
           if (local.all.get(task)?.isUnhealthy === true && !isLastResort) throw new Error(`task ${task} is unhealthy`)
-          const upstream = local.connect(task, port, carries)
-          const abandon = (): unknown => upstream.destroy()
-          stream.on('close', abandon)
-          upstream.on('error', (error) => stream.destroy(error))
-          upstream.on('connect', () => {
-            accept()
-            splice(stream.off('close', abandon), upstream)
-          })
+          spliceOnConnect(stream, local.connect(task, port, carries), accept)
         } catch (error) {
           stream.destroy(error as Error)
         }
@@ -268,5 +418,13 @@ export class NodeProxy {
       skein_ingress_tunnels: this.#tunnels.size,
       skein_ingress_pid: process.pid,
     }
+  }
+}
+
+function isRunning(pid: number | undefined): boolean {
+  try {
+    return pid !== undefined && pid > 0 && process.kill(pid, 0)
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM' // the process belongs to another user
   }
 }

@@ -40,6 +40,16 @@ export class PortLock {
     }
   }
 
+  /** For a port that this proxy serves already. Holds the lock from when it is free until the signal aborts. */
+  async holdWhenFree(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const release = await this.take()
+      if (release === undefined) await this.wait(ignore, signal)
+      else if (!signal.aborted) await once(signal, 'abort')
+      release?.()
+    }
+  }
+
   /** Resolves when the lock may be free. Calls `isHeld` once the holder has answered. */
   async wait(isHeld: () => void, signal: AbortSignal): Promise<void> {
     const socket = connect(this.#path).on('error', ignore).on('data', isHeld)

@@ -25,6 +25,17 @@ export function splice(a: Duplex, b: Duplex): void {
   forward(b, a, last)
 }
 
+/** Splices the two once `upstream` has connected, and calls `accept` just before. Until then either one fails with the other. */
+export function spliceOnConnect(stream: Duplex, upstream: Duplex, accept: () => void): void {
+  const abandon = (): unknown => upstream.destroy()
+  stream.on('close', abandon)
+  upstream.on('error', (error) => stream.destroy(error))
+  upstream.on('connect', () => {
+    accept()
+    splice(stream.off('close', abandon), upstream)
+  })
+}
+
 /** A connection counts as a busy transfer before its splice, and while bytes wait for a slow reader. */
 export function activityOf(stream: Duplex): Activity {
   const last = traffic.get(stream)

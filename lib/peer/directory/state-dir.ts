@@ -15,6 +15,7 @@ import { diskFull, writeWhole } from '../../storage/index.js'
  * - `members`: the last known member list
  * - `tasks/`: task logs, and the unpacked code of processes
  * - `blobs/`: encrypted files and layers
+ * - `proxy/`: the sockets of proxies that outlive the peer (0700)
  * - `.gitignore`: keeps all this out of a repository
  * - `control.json`: how the CLI reaches the running peer (0600)
  */

@@ -1,4 +1,5 @@
 /** Start-up steps that connect a peer to the others: links, address, gossip, membership and ingress. */
+import { resolve } from 'node:path'
 
 import { join } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
@@ -148,9 +149,11 @@ export async function startMembership(peer: PeerState): Promise<void> {
   peer.theGossip().endpoints.announcements.follow(node, membership, peer.stopping.signal)
 }
 
-export function startIngress(peer: PeerState): void {
+export async function startIngress(peer: PeerState, keepsContainers: () => boolean): Promise<void> {
   const { cluster, node, name } = peer.known()
-  peer.ingress = new Ingress({
+  const ingress = new Ingress({
+    dir: peer.dir && resolve(peer.dir.path),
+    keepsContainers,
     listed: (service) => peer.theGossip().endpoints.list({ service }),
     identity: { cluster, node, name },
     address: () => peer.known().address,
@@ -161,7 +164,9 @@ export function startIngress(peer: PeerState): void {
     clock: peer.clock,
     random: systemRandom,
   })
-  peer.ingress.start()
+  await ingress.start()
+  peer.ingress = ingress
+  ingress.remove([...peer.ownKeys().removed])
   peer.theGossip().endpoints.catalog = peer.ingress.catalog
   peer.theGossip().endpoints.clients = peer.ingress.names.clients
 }

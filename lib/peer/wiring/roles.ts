@@ -142,6 +142,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   })
   await peer.agent.start()
   throwIfStopping(peer.stopping.signal)
+  peer.ingress?.recovered(new Set(peer.agent.tasks().map(({ id }) => id)))
   const health = new HealthMeter({
     diskFreeBytes: async () => (peer.dir === undefined ? undefined : await freeDiskBytes(peer.dir.path)),
     syncSeconds: () => peer.manager?.raft.metrics().fsyncSeconds,

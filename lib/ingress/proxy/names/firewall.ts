@@ -18,6 +18,11 @@ export async function claimRange(bridge: NetworkBridge): Promise<void> {
   await route('replace', bridge)
 }
 
+/** Without br_netfilter a direct connection is routed, which the engine normally switches on. */
+export async function isForwarding({ device }: NetworkBridge): Promise<boolean> {
+  return (await readFile(`/proc/sys/net/ipv4/conf/${device}/forwarding`, 'latin1').catch(() => '')).startsWith('1')
+}
+
 export function savedRules(): Promise<string> {
   return run('iptables-save', [])
 }

@@ -3,11 +3,12 @@
  * host listens on port 80 of all addresses, as it does for a published port.
  */
 import type { Socket as UdpSocket } from 'node:dgram'
-import type { Server } from 'node:net'
+import type { AddressInfo, Server } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { hashText, mix } from '../../../base/hash.js'
 import { dnsAddressOf, listenerPorts, type NetworkBridge } from '../../../drivers/container-names.js'
-import { bindTcp, bindUdp, isTaken } from '../../bind.js'
+import { isTaken } from '../../bind.js'
+import type { Sockets } from '../sockets.js'
 import { claimRange, install } from './firewall.js'
 import type { Match, Rules } from './rules.js'
 
@@ -19,24 +20,26 @@ export function keyOf(match: Match): string {
 
 export class Redirects {
   readonly #bridge: NetworkBridge
+  readonly #sockets: Sockets
   readonly #serve: (listener: Listener, match: Match) => void
   readonly #open = new Map<string, { readonly match: Match; readonly toPort: number; readonly listener: Listener }>()
   #installed: Rules | undefined
   #isClosed = false
 
-  constructor(bridge: NetworkBridge, serve: (listener: Listener, match: Match) => void) {
+  constructor(bridge: NetworkBridge, sockets: Sockets, serve: (listener: Listener, match: Match) => void) {
     this.#bridge = bridge
+    this.#sockets = sockets
     this.#serve = serve
   }
 
   /** Runs no program if nothing has changed. Calls must not overlap. */
-  async set(matches: readonly Match[], owners: Rules['owners']): Promise<void> {
+  async set(matches: readonly Match[], owners: Rules['owners'], direct: Rules['direct']): Promise<void> {
     if (this.#installed === undefined) await claimRange(this.#bridge)
     const wanted = new Map(matches.map((match) => [keyOf(match), match]))
     for (const [key, match] of wanted) if (!this.#open.has(key)) await this.#listen(match)
     if (this.#isClosed) return this.close()
     const redirects = [...this.#open].flatMap(([key, { match, toPort }]) => (wanted.has(key) ? { match, toPort } : []))
-    const rules = { owners: new Map(owners), redirects }
+    const rules = { owners: new Map(owners), redirects, direct }
     if (!isDeepStrictEqual(rules, this.#installed)) await install(this.#bridge, rules)
     this.#installed = rules
     this.#closeExcept(wanted)
@@ -61,11 +64,11 @@ export class Redirects {
   async #listen(match: Match): Promise<void> {
     const start = mix(hashText(keyOf(match)))
     for (let step = 0; ; step++) {
-      const toPort = listenerPorts.from + ((start + step) % listenerPorts.count)
-      const claim = { protocol: match.protocol, address: dnsAddressOf(this.#bridge), port: toPort }
+      const port = listenerPorts.from + ((start + step) % listenerPorts.count)
+      const claim = { protocol: match.protocol, address: dnsAddressOf(this.#bridge), port }
       try {
-        const listener = await (match.protocol === 'tcp' ? bindTcp(claim) : bindUdp(claim))
-        this.#open.set(keyOf(match), { match, toPort, listener })
+        const listener = await this.#sockets.open(claim, `${claim.address} ${keyOf(match)}`)
+        this.#open.set(keyOf(match), { match, toPort: (listener.address() as AddressInfo).port, listener })
         return this.#serve(listener, match)
       } catch (error) {
         if (!isTaken(error) || step === listenerPorts.count) throw error

@@ -1,5 +1,6 @@
 /** Serves one bridge: its DNS server, and every port of its virtual addresses. */
 import type { AddressInfo, Socket } from 'node:net'
+import { messageOf } from '../../../base/errors.js'
 import { namesOn, portByNumber } from '../../../discovery/index.js'
 import { dnsAddressOf, type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import type { CatalogService } from '../../../model/catalog.js'
@@ -11,15 +12,18 @@ import { reset } from '../splice.js'
 import { AddressBook } from './address-book.js'
 import type { NetworkView } from './answer-name.js'
 import { type Containers, isOn } from './containers.js'
+import type { DirectPaths } from './direct-paths.js'
 import type { DnsServer } from './dns-server.js'
+import { isForwarding } from './firewall.js'
 import { OriginalPorts } from './original-port.js'
 import { keyOf, type Listener, Redirects } from './redirects.js'
-import { type Match, readRules, type VirtualPort } from './rules.js'
+import { type DirectPort, type Match, type Rules, readRules, type VirtualPort } from './rules.js'
 
 export interface NetworkWorld {
   readonly context: ProxyContext
   readonly containers: Containers
   readonly dns: DnsServer
+  readonly direct: DirectPaths
   /** Asks for a call of `sync`. */
   changed(): void
 }
@@ -40,6 +44,8 @@ export class VirtualNetwork implements NetworkView {
   /** By name. */
   #services = new Map<string, CatalogService>()
   #hasWarned = false
+  /** The kernel has refused the rules for direct connections. */
+  #isProxyOnly = false
   /** An earlier proxy served this bridge, and the catalog has not arrived since. */
   #isTakingOver: boolean
 
@@ -47,7 +53,7 @@ export class VirtualNetwork implements NetworkView {
   constructor(bridge: NetworkBridge, saved: string, world: NetworkWorld) {
     const { owners, ports } = readRules(bridge.device, saved)
     this.bridge = bridge
-    this.redirects = new Redirects(bridge, (listener, match) => this.#serve(listener, match))
+    this.redirects = new Redirects(bridge, world.context.sockets, (listener, match) => this.#serve(listener, match))
     this.#world = world
     this.#book = new AddressBook(virtualRangeOf(bridge), owners)
     this.#used = new Map(ports.map((port) => [keyOf(port), port]))
@@ -90,7 +96,32 @@ export class VirtualNetwork implements NetworkView {
     if (this.#services.size > 0) this.#book.keepOnly((owner) => this.#serviceOf(owner) !== undefined)
     for (const [key, { address }] of this.#used) if (!this.#book.owners.has(address)) this.#used.delete(key)
     const always = protocols.flatMap((protocol) => [{ protocol, address: dnsAddressOf(this.bridge), port: 53 }, { protocol }])
-    await this.redirects.set([...always, ...this.#declaredUdp(), ...this.#used.values()], this.#book.owners)
+    const direct = await this.#direct()
+    const matches = [...always, ...this.#declaredUdp(), ...this.#used.values()]
+    try {
+      await this.redirects.set(matches, this.#book.owners, direct)
+    } catch (error) {
+      if (direct === undefined) throw error
+      this.redirects.forget()
+      await this.redirects.set(matches, this.#book.owners, undefined)
+      this.#isProxyOnly = true
+      this.#world.context.warn(`the containers on ${this.bridge.device} reach each other through the proxy: ${messageOf(error)}`)
+    }
+  }
+
+  /** These addresses are assigned before any container asks, so that the first connection is direct too. */
+  async #direct(): Promise<Rules['direct']> {
+    const { bridge } = this
+    if (this.#isProxyOnly || bridge.separatesContainers) return undefined
+    const ports: DirectPort[] = []
+    for (const service of this.#services.values()) {
+      const own = await this.#world.direct.portsOf(service, bridge)
+      const address = own.length > 0 ? this.virtualAddressOf(service.name) : undefined
+      if (address !== undefined) ports.push(...own.map((each) => ({ ...each, address })))
+    }
+    if (ports.length === 0 || !(await isForwarding(bridge))) return undefined
+    const tasks = [...this.#world.containers.all.keys()]
+    return { ports, clients: bridge.isShared ? tasks.flatMap((task) => this.containerAddressOf(task) ?? []) : undefined }
   }
 
   /** These get their rules in advance, because not every kernel tells where a datagram was going. */
@@ -157,6 +188,7 @@ export class VirtualNetwork implements NetworkView {
       return undefined
     }
     this.#noteUse(to)
+    if (to.protocol === 'tcp') this.#world.direct.noteProxied(service.id)
     const task = owner === service.name ? undefined : owner
     return { ...destinationAt(service, portByNumber(service, to.protocol, to.port)), task }
   }

@@ -4,8 +4,11 @@ import { messageOf } from '../../../base/errors.js'
 import { limited } from '../../../base/limited.js'
 import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
+import type { Activity } from '../drain-rules.js'
+import type { DirectConnections } from '../drains.js'
 import { answerName } from './answer-name.js'
 import { Containers, isOn } from './containers.js'
+import { DirectPaths } from './direct-paths.js'
 import { DnsServer, type Resolution, type Zone } from './dns-server.js'
 import { deviceForm, savedRules, sweep, uninstall } from './firewall.js'
 import { isInstalled } from './rules.js'
@@ -17,20 +20,23 @@ const syncMs = 50
 /** A reload of the host's firewall removes the rules. They are back within this time; each check runs a program. */
 const repairMs = 5_000
 
-export class VirtualNetworks implements ProxyPart {
+export class VirtualNetworks implements ProxyPart, DirectConnections {
   readonly #context: ProxyContext
   readonly #wall: Wall
   readonly #containers = new Containers()
+  readonly #direct: DirectPaths
   /** By device. */
   readonly #networks = new Map<string, VirtualNetwork>()
   readonly #inTurn = limited(1)
   readonly #repairs = setInterval(() => this.#inBackground(() => this.#repair()), repairMs).unref()
   #due: NodeJS.Timeout | undefined
-  #isFinished = false
+  /** The rules belong to the next proxy. */
+  #isFrozen = false
 
   constructor(context: ProxyContext, wall: Wall) {
     this.#wall = wall
     this.#context = context
+    this.#direct = new DirectPaths(context, this.#containers, () => this.refresh())
     context.listeners.isStray = (client) => this.#networks.size > 0 && this.#isVirtual(client.localAddress)
     context.catalog.observe(({ services, removed }) => {
       if (services.length + removed.length === 0) return
@@ -38,9 +44,15 @@ export class VirtualNetworks implements ProxyPart {
     })
   }
 
+  get containers(): ReadonlyMap<string, NamedContainer> {
+    return this.#containers.all
+  }
+
   /** @throws {Error} with the reason why the container's bridges cannot be served */
   async setContainer(task: string, container: NamedContainer | undefined): Promise<void> {
     this.#containers.set(task, container)
+    if (container === undefined) this.#direct.forget(task)
+    if (container?.running === undefined) this.refresh() // no rule may name an address that the engine gives out again
     await this.#inTurn(async () => {
       if (container === undefined) await this.#closeUnused()
       else await this.#sync(container.bridges)
@@ -56,8 +68,34 @@ export class VirtualNetworks implements ProxyPart {
     this.#due ??= setTimeout(() => this.#inBackground(sync), syncMs).unref()
   }
 
+  /** Resolves when the rules are up to date. Never rejects. */
+  settle(): Promise<void> {
+    return this.#inBackground(() => this.#sync(this.#bridges().values()))
+  }
+
+  async closeDirect(task: string): Promise<void> {
+    if (this.#direct.isWatched(task)) await this.settle()
+  }
+
+  directActivityOf(task: string): Promise<Activity | undefined> {
+    return this.#direct.activityOf(task)
+  }
+
+  /** Resolves when the changes under way are made. After that the rules stay as they are, until `thaw`. */
+  freeze(): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#isFrozen = true
+    })
+  }
+
+  /** A successor that has failed may have written its own rules. */
+  thaw(): void {
+    if (this.#isFrozen) for (const { redirects } of this.#networks.values()) redirects.forget()
+    this.#isFrozen = false
+  }
+
   finish(): void {
-    this.#isFinished = true
+    void this.freeze()
     clearInterval(this.#repairs)
     for (const { redirects } of this.#networks.values()) redirects.close()
   }
@@ -74,16 +112,17 @@ export class VirtualNetworks implements ProxyPart {
 
   /** A bridge that fails does not hold up the others. */
   async #sync(bridges: Iterable<NetworkBridge>): Promise<void> {
+    if (this.#isFrozen) return
     const failures: unknown[] = []
     for (const bridge of bridges) {
       try {
         const network = this.#networks.get(bridge.device) ?? (await this.#open(bridge))
-        if (!this.#isFinished) await network.sync()
+        await network.sync()
       } catch (error) {
         failures.push(error)
       }
     }
-    if (!this.#isFinished) await this.#syncWall()
+    await this.#syncWall()
     if (failures.length > 0) throw failures[0]
   }
 
@@ -100,7 +139,13 @@ export class VirtualNetworks implements ProxyPart {
       resolve: (name, client) => this.#resolve(name, client, bridge),
     }
     const dns = new DnsServer(zone, context.counters)
-    const network = new VirtualNetwork(bridge, saved, { context, containers, dns, changed: () => this.refresh() })
+    const network = new VirtualNetwork(bridge, saved, {
+      context,
+      containers,
+      dns,
+      direct: this.#direct,
+      changed: () => this.refresh(),
+    })
     network.readServices(context.catalog.services())
     this.#networks.set(bridge.device, network)
     return network
@@ -122,21 +167,23 @@ export class VirtualNetworks implements ProxyPart {
       if (used.has(device)) continue
       this.#networks.delete(device)
       redirects.close()
+      if (this.#isFrozen) continue
       await uninstall(bridge)
       await this.#syncWall()
     }
   }
 
   async #repair(): Promise<void> {
-    if (this.#containers.all.size === 0) return
+    if (this.#containers.all.size === 0 || this.#isFrozen) return
+    await this.#direct.sample()
     const saved = await savedRules()
     for (const [device, { redirects }] of this.#networks) if (!isInstalled(device, saved)) redirects.forget()
     this.#wall.check(saved)
     await this.#sync(this.#bridges().values())
   }
 
-  #inBackground(work: () => Promise<void>): void {
-    this.#inTurn(work).catch((error: unknown) =>
+  #inBackground(work: () => Promise<void>): Promise<void> {
+    return this.#inTurn(work).catch((error: unknown) =>
       this.#context.warn(`could not update the virtual addresses: ${messageOf(error)}`),
     )
   }

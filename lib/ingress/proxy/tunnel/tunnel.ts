@@ -68,6 +68,10 @@ export class Tunnel {
     socket.resume()
   }
 
+  get isIdle(): boolean {
+    return this.#streams.size === 0
+  }
+
   /** The stream emits `connect`, or closes with the reason in `errored`. */
   open(request: OpenRequest): Duplex {
     do this.#nextId = (this.#nextId + 2) >>> 0

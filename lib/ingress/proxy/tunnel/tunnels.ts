@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import type { Ticket } from '../../tickets.js'
+import { ignore, spliceOnConnect } from '../splice.js'
 import { acceptTunnel, dialTunnel } from './handshake.js'
 import { type Notice, Tunnel, type TunnelUser } from './tunnel.js'
 
@@ -10,6 +11,8 @@ export interface TunnelsWorld {
   isSilent(node: string): boolean
   /** A tunnel is closed because the other node does not answer. */
   lost(): void
+  /** The result of `reaches` may have changed. */
+  changed(): void
 }
 
 /**
@@ -26,6 +29,10 @@ export class Tunnels {
   /** Two nodes that dial each other at the same moment have two tunnels. The newest is last. */
   readonly #open = new Map<string, readonly Tunnel[]>()
   readonly #dials = new Map<string, Promise<Tunnel>>()
+  /** By node, the way over the tunnel of this proxy's predecessor. It serves until this proxy has a tunnel of its own. */
+  readonly #detours = new Map<string, Tunnel>()
+  /** The other ends of the successor's detours. */
+  readonly #offered = new Map<string, Tunnel>()
   #kept: ReadonlyMap<string, string> = new Map()
   #isStopped = false
 
@@ -37,8 +44,45 @@ export class Tunnels {
     return this.#open.size
   }
 
+  /** True if no connection and no successor needs these tunnels. */
+  get isIdle(): boolean {
+    return this.#offered.size === 0 && [...this.#open.values()].flat().every(({ isIdle }) => isIdle)
+  }
+
+  /** The nodes that are reached without a dial. */
+  nodes(): readonly string[] {
+    return [...new Set([...this.#open.keys(), ...this.#detours.keys()])]
+  }
+
+  reaches(node: string): boolean {
+    return this.#best(node) !== undefined
+  }
+
   async to(node: string, address: string): Promise<Tunnel> {
-    return this.#open.get(node)?.at(-1) ?? (await (this.#dials.get(node) ?? this.#dial(node, address)))
+    return this.#best(node) ?? (await (this.#dials.get(node) ?? this.#dial(node, address)))
+  }
+
+  useDetour(node: string, socket: Socket): void {
+    this.#detours.set(node, new Tunnel(socket, 'dialler', this.#userFor(node)))
+    socket.once('close', () => {
+      this.#detours.delete(node)
+      this.#world.changed()
+    })
+  }
+
+  offerDetour(node: string, socket: Socket): void {
+    const serve: TunnelUser['serve'] = (request, stream, accept) => {
+      const onward = this.#best(node)?.open(request)
+      if (onward === undefined) stream.destroy(new Error('the connection between the nodes was lost'))
+      else spliceOnConnect(stream, onward, accept)
+    }
+    const tunnel = new Tunnel(socket, 'listener', { serve, notice: ignore, malformed: ignore })
+    this.#offered.set(node, tunnel)
+    socket.once('close', () => this.#offered.get(node) === tunnel && this.#offered.delete(node))
+  }
+
+  hasDetour(node: string): boolean {
+    return this.#detours.has(node)
   }
 
   async accept(node: string, ticket: Ticket, socket: Socket): Promise<void> {
@@ -59,6 +103,8 @@ export class Tunnels {
         tunnel.close()
       }
     }
+    for (const [node, detour] of this.#detours) if (detour.isIdle && this.#open.has(node)) detour.close()
+    for (const [node, offered] of this.#offered) if (!this.reaches(node)) offered.close()
     this.keep(this.#kept)
   }
 
@@ -70,16 +116,33 @@ export class Tunnels {
   /** Keeps tunnels to these addresses, by node. A node that cannot be dialled offers its tasks this way. */
   keep(addresses: ReadonlyMap<string, string>): void {
     this.#kept = addresses
-    for (const [node, address] of addresses) this.to(node, address).catch(() => undefined) // the next tick tries again
+    // After a failure the next tick tries again.
+    for (const [node, address] of addresses) if (!this.#open.has(node) && !this.#dials.has(node)) void this.#dial(node, address)
   }
 
   close(node: string): void {
     for (const tunnel of this.#open.get(node) ?? []) tunnel.close()
+    this.#detours.get(node)?.close()
   }
 
   stop(): void {
     this.#isStopped = true
-    for (const node of this.#open.keys()) this.close(node)
+    for (const node of this.nodes()) this.close(node)
+  }
+
+  #best(node: string): Tunnel | undefined {
+    return this.#open.get(node)?.at(-1) ?? this.#detours.get(node)
+  }
+
+  #userFor(node: string): TunnelUser {
+    const user = this.#world.userFor(node)
+    return {
+      ...user,
+      notice: (task, notice) => {
+        this.#offered.get(node)?.announce(task, notice)
+        user.notice(task, notice)
+      },
+    }
   }
 
   #dial(node: string, address: string): Promise<Tunnel> {
@@ -94,13 +157,15 @@ export class Tunnels {
   }
 
   #add(node: string, socket: Socket, side: 'dialler' | 'listener'): Tunnel {
-    const tunnel = new Tunnel(socket, side, this.#world.userFor(node))
+    const tunnel = new Tunnel(socket, side, this.#userFor(node))
     this.#open.set(node, [...(this.#open.get(node) ?? []), tunnel])
     socket.once('close', () => {
       const rest = this.#open.get(node)?.filter((each) => each !== tunnel) ?? []
       if (rest.length === 0) this.#open.delete(node)
       else this.#open.set(node, rest)
+      this.#world.changed()
     })
+    this.#world.changed()
     if (this.#isStopped) tunnel.close()
     return tunnel
   }

@@ -39,6 +39,17 @@ class PasswordChecks {
   #worker: Worker | undefined
   #idle: NodeJS.Timeout | undefined
   #isBusy = false
+  #isKept = false
+
+  /** Starts the thread for good. A proxy that outlives its peer may later find the packages replaced. */
+  keep(): void {
+    this.#isKept = true
+    try {
+      if (this.#worker === undefined) this.#start().unref()
+    } catch {
+      // The first check reports the missing package.
+    }
+  }
 
   /** Undefined if too many checks wait. Rejects if the thread fails. */
   check(check: PasswordCheck): Promise<boolean> | undefined {
@@ -63,23 +74,28 @@ class PasswordChecks {
     }
     this.#isBusy = false
     this.#worker?.unref()
-    this.#idle = setTimeout(() => this.#end(), idleMs).unref()
+    if (!this.#isKept) this.#idle = setTimeout(() => this.#end(), idleMs).unref()
   }
 
   async #ask({ password, hash }: PasswordCheck): Promise<boolean> {
     try {
-      this.#worker ??= new Worker(program, {
-        eval: true,
-        execArgv: [],
-        workerData: [import.meta.resolve('bcryptjs'), import.meta.resolve('apache-md5')],
-      }).on('error', () => this.#end())
+      const worker = this.#start()
       // A copy, because a small buffer shares its memory with others.
-      this.#worker.postMessage({ password: new Uint8Array(password), hash })
-      const [isRight] = await once(this.#worker, 'message')
+      worker.postMessage({ password: new Uint8Array(password), hash })
+      const [isRight] = await once(worker, 'message')
       return isRight === true
     } catch (cause) {
       throw new Error('the thread that checks passwords failed; it needs the packages bcryptjs and apache-md5', { cause })
     }
+  }
+
+  #start(): Worker {
+    this.#worker ??= new Worker(program, {
+      eval: true,
+      execArgv: [],
+      workerData: [import.meta.resolve('bcryptjs'), import.meta.resolve('apache-md5')],
+    }).on('error', () => this.#end())
+    return this.#worker
   }
 
   #end(): void {

@@ -1,0 +1,66 @@
+/** Connects to the proxies that earlier peers of a directory have left running. */
+import { once } from 'node:events'
+import { readFileSync, rmSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { openChannel } from './channel.js'
+import { Carrier } from './handles.js'
+import type { Greeting, ProxyCalls } from './proxy/lifetime.js'
+import { SocketDir } from './socket-dir.js'
+import { SocketPort } from './socket-port.js'
+import type { StartedProxy } from './start-proxy.js'
+
+export interface FoundProxy extends StartedProxy {
+  readonly greeting: Greeting
+}
+
+/** As long as the watchdog waits. A proxy that is silent for longer is frozen, and would keep its ports for ever. */
+const answerMs = 15_000
+
+/** The newest comes first. Removes the sockets of dead proxies, and kills frozen ones. @param local Serves a proxy's calls. */
+export async function findProxies(dir: SocketDir, local: (pid: number) => object): Promise<readonly FoundProxy[]> {
+  const found = await Promise.all(dir.pids().map((pid) => reach(dir.socketOf(pid), pid, local(pid))))
+  return found.flatMap((each) => each ?? []).sort((a, b) => Number(b.greeting.startedAt - a.greeting.startedAt))
+}
+
+/** For a directory whose peer has stopped. `end` lets the connections finish as a peer's stop does. */
+export async function keptProxiesOf(peerDir: string): Promise<{ readonly count: number; end(): Promise<void> }> {
+  const dir = SocketDir.open(peerDir)
+  const found = dir === undefined ? [] : await findProxies(dir, () => ({})).finally(() => dir.close())
+  const end = async ({ call, ended }: FoundProxy): Promise<void> => {
+    await call('end').catch(() => undefined) // it has ended with its last container
+    await ended
+  }
+  return { count: found.length, end: async () => void (await Promise.all(found.map(end))) }
+}
+
+async function reach(path: string, pid: number, local: object): Promise<FoundProxy | undefined> {
+  const carrier = Carrier.connect(path)
+  try {
+    await once(carrier.socket, 'connect')
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code !== 'ECONNREFUSED' && code !== 'ENOENT' && code !== 'ECONNRESET') throw error
+    rmSync(path, { force: true })
+    return undefined
+  }
+  const port = new SocketPort(carrier)
+  const call = openChannel<ProxyCalls>(port, () => local)
+  const ended = once(port, 'disconnect').then(() => 'its socket has closed')
+  const kill = (): void => {
+    if (!killProxy(pid)) port.disconnect()
+  }
+  const over = new AbortController()
+  sleep(answerMs, undefined, { signal: over.signal }).then(kill, () => undefined)
+  const greeting = await call('greet').catch(() => undefined) // the proxy has ended meanwhile
+  over.abort()
+  return greeting && { greeting, pid, call, ended, kill, leave: () => port.disconnect() }
+}
+
+/** The number may mean another process, if the proxy has ended or runs in another process namespace. */
+function killProxy(pid: number): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('skein-proxy.js\0') && process.kill(pid, 'SIGKILL')
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * The native handles behind Node's sockets. Node has no public way to pass a socket to a process other than a child, so this file
+ * reaches below `node:net`. It uses only what Node's own channel to a child uses.
+ */
+import type { Socket as UdpSocket } from 'node:dgram'
+import { type Server, Socket } from 'node:net'
+
+export interface Handle {
+  readonly fd: number
+  close(): void
+  getsockname?(out: { family?: string }): number
+  /** Only for UDP. */
+  recvStop?(): number
+}
+
+interface Pipe extends Handle {
+  open(fd: number): number
+  writeBuffer(request: { handle: Handle }, data: Buffer, attached?: Handle): number
+}
+
+/** libuv's type of a pipe that can carry handles. */
+const ipcPipe = 2
+
+export function handleOf(socket: Server | Socket | UdpSocket): Handle {
+  const state = Object.getOwnPropertySymbols(socket).find(({ description }) => description === 'state symbol')
+  return 'send' in socket ? Reflect.get(socket, state ?? '').handle : Reflect.get(socket, '_handle')
+}
+
+/** True for the handle of a TCP or UDP socket. */
+export function isHandle(value: unknown): value is Handle {
+  return typeof (value as Handle | undefined)?.getsockname === 'function'
+}
+
+/** The socket does not read until it is resumed. */
+export function socketOver(handle: Handle): Socket {
+  return new Socket({ handle, readable: true, writable: true, pauseOnCreate: true } as object)
+}
+
+/** A Unix socket whose writes can carry handles. */
+export class Carrier {
+  readonly socket: Socket
+  /** In the order of arrival. A handle arrives with the first byte of its write. */
+  readonly received: Handle[] = []
+  readonly #attached = new WeakMap<Buffer, Handle>()
+
+  private constructor(pipe: Pipe) {
+    const write = pipe.writeBuffer.bind(pipe)
+    pipe.writeBuffer = (request, data) => {
+      const code = write(request, data, this.#attached.get(data))
+      request.handle = pipe // Node has put the attached handle here, but finds the socket by this field
+      return code
+    }
+    Object.defineProperty(pipe, 'pendingHandle', { set: (handle: Handle) => this.received.push(handle) })
+    // A batch of writes would bypass `writeBuffer`.
+    this.socket = Object.assign(socketOver(pipe), { _writev: undefined })
+  }
+
+  /** The socket emits `connect` or `error`. */
+  static connect(path: string): Carrier {
+    const model = new Socket().on('error', () => undefined).connect({ path: '/' })
+    const carrier = new Carrier(pipeLike(model))
+    model.destroy()
+    carrier.socket.connect({ path })
+    return carrier
+  }
+
+  /** @param accepted A socket that has never read. It shares its descriptor with the carrier, so it must never be closed. */
+  static over(accepted: Socket): Carrier {
+    const pipe = pipeLike(accepted.unref())
+    const code = pipe.open(handleOf(accepted).fd)
+    if (code !== 0) throw new Error(`a local socket cannot be opened: error ${code}`)
+    return new Carrier(pipe)
+  }
+
+  write(data: Buffer, attached: Handle | undefined, written: (error?: Error | null) => void): void {
+    if (attached !== undefined) this.#attached.set(data, attached)
+    this.socket.write(data, written)
+  }
+}
+
+function pipeLike(socket: Socket): Pipe {
+  return Reflect.construct(handleOf(socket).constructor, [ipcPipe])
+}

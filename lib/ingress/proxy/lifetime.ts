@@ -1,0 +1,137 @@
+/** Decides when a proxy's process ends: with its peer, or for a kept proxy with the last container that the peer has left. */
+import { existsSync } from 'node:fs'
+import type { Server } from 'node:net'
+import { type Call, openChannel, type Port } from '../channel.js'
+import { Carrier } from '../handles.js'
+import { SocketDir } from '../socket-dir.js'
+import { SocketPort } from '../socket-port.js'
+import { staysAlone } from './alone.js'
+import { NodeProxy, type PeerCalls, type ProxyIdentity } from './node-proxy.js'
+import { ignore } from './splice.js'
+
+export interface Greeting {
+  readonly cluster: string
+  readonly node: string
+  /** A peer keeps a proxy whose build equals its own, and replaces any other. */
+  readonly build: string
+  /** Nanoseconds on the host's monotonic clock. */
+  readonly startedAt: bigint
+  /** The proxy only finishes its connections. */
+  readonly isRetired: boolean
+}
+
+/** A peer of a later release makes these calls too, so their names and arguments must stay. */
+interface LifetimeCalls {
+  /** From now on the proxy outlives its peer. */
+  outlive(peerDir: string, build: string): Promise<void>
+  greet(): Greeting
+  /** The caller becomes the proxy's peer. */
+  attach(): void
+  /** Whether the proxy would go on if its peer left now. */
+  wouldStay(): boolean
+  /** Lets the connections finish as at a peer's stop, and ends the process. */
+  end(): void
+}
+
+export type ProxyCalls = NodeProxy & LifetimeCalls
+
+/** The address of an ended container stays in use for at most this long. Within this time no other process gets its number. */
+const lookMs = 500
+
+export class Lifetime {
+  readonly #identity: ProxyIdentity
+  readonly #proxy: NodeProxy
+  readonly #startedAt = process.hrtime.bigint()
+  #peer: Call<PeerCalls> | undefined
+  #kept: { readonly server: Server; readonly path: string; readonly build: string } | undefined
+  #alone: { readonly sinceMs: number; readonly hadContainers: boolean } | undefined
+  #isEnding = false
+
+  constructor(identity: ProxyIdentity) {
+    this.#identity = identity
+    this.#proxy = new NodeProxy(identity, async (method, ...args) => {
+      if (this.#peer === undefined) throw new Error('the peer of this node is away')
+      return await this.#peer(method, ...args)
+    })
+  }
+
+  start(parent: Port): void {
+    this.#peer = this.#serve(parent)
+    // A terminal or a service manager signals all processes at once. The peer still needs the proxy to drain its tasks.
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => this.#peer ?? void this.#end())
+  }
+
+  #serve(port: Port): Call<PeerCalls> {
+    const own: LifetimeCalls = {
+      outlive: (peerDir, build) => this.#outlive(peerDir, build),
+      greet: () => {
+        const { cluster, node } = this.#identity
+        return { cluster, node, build: this.#kept?.build ?? '', startedAt: this.#startedAt, isRetired: this.#proxy.isRetired() }
+      },
+      attach: () => {
+        if (this.#isEnding) throw new Error('the proxy ends')
+        this.#peer = peer
+        this.#alone = undefined
+        this.#proxy.peerReturned()
+      },
+      wouldStay: () => this.#kept !== undefined && this.#stays(),
+      end: () => void this.#end(),
+    }
+    const peer: Call<PeerCalls> = openChannel(port, (method) => (Object.hasOwn(own, method) ? own : this.#proxy))
+    port.on('disconnect', () => {
+      if (this.#peer !== peer) return
+      if (this.#kept === undefined) process.exit()
+      this.#peer = undefined
+      this.#alone = { sinceMs: performance.now(), hadContainers: this.#proxy.countContainers() > 0 }
+      this.#look()
+    })
+    return peer
+  }
+
+  async #outlive(peerDir: string, build: string): Promise<void> {
+    const dir = SocketDir.make(peerDir)
+    const path = dir.socketOf(process.pid)
+    const server = await dir.listen(path)
+    server.on('error', ignore).on('connection', (socket) => this.#serve(new SocketPort(Carrier.over(socket))))
+    this.#kept = { server, path, build }
+    this.#proxy.prepareToOutlive()
+    setInterval(() => this.#look(), lookMs)
+    // A kept proxy has no standard error, because it would hold open the pipe of a peer that has ended.
+    process.once('uncaughtException', (error) => {
+      this.#peer?.('warn', { error: error.stack }, 'the proxy failed').catch(ignore)
+      setImmediate(() => this.#exit(1))
+    })
+  }
+
+  #look(): void {
+    if (this.#proxy.isDone()) void this.#end()
+    if (this.#alone === undefined || this.#isEnding) return
+    this.#proxy.forgetEnded()
+    // Without its socket no peer can ever reach this proxy again, and its ports would block the next cluster.
+    if (!this.#stays() || !existsSync(this.#kept?.path ?? '')) void this.#end()
+  }
+
+  #stays(): boolean {
+    const { sinceMs = performance.now(), hadContainers = false } = this.#alone ?? {}
+    return staysAlone({
+      containers: this.#proxy.countContainers(),
+      hadContainers,
+      servesOtherNodes: this.#proxy.servesOtherNodes(),
+      aloneMs: performance.now() - sinceMs,
+    })
+  }
+
+  /** The socket stays until the exit, so that `skein down` and a starting peer can wait for it. */
+  async #end(): Promise<void> {
+    if (this.#isEnding) return
+    this.#isEnding = true
+    if (this.#peer === undefined) this.#proxy.forgetEnded()
+    await this.#proxy.finish()
+    this.#exit(0)
+  }
+
+  #exit(code: number): void {
+    this.#kept?.server.close()
+    process.exit(code)
+  }
+}

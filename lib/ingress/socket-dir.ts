@@ -1,0 +1,66 @@
+/** The directory in which kept proxies wait for the next peer. Its mode decides who may control them. Linux only. */
+import { once } from 'node:events'
+import { chmodSync, closeSync, existsSync, mkdirSync, openSync, readdirSync, rmSync } from 'node:fs'
+import { createServer, type Server, Socket } from 'node:net'
+import { join } from 'node:path'
+
+export class SocketDir {
+  readonly #fd: number
+
+  private constructor(path: string) {
+    this.#fd = openSync(path, 'r')
+  }
+
+  /** Only the peer's user and root may enter. */
+  static make(peerDir: string): SocketDir {
+    const path = join(peerDir, 'proxy')
+    if (!existsSync(path)) mkdirSync(path, { mode: 0o700 })
+    chmodSync(path, 0o700)
+    return new SocketDir(path)
+  }
+
+  /** Undefined if no proxy was ever kept there. */
+  static open(peerDir: string): SocketDir | undefined {
+    const path = join(peerDir, 'proxy')
+    return process.platform === 'linux' && existsSync(path) ? new SocketDir(path) : undefined
+  }
+
+  /** The ids of the processes that have a socket here. */
+  pids(): readonly number[] {
+    return readdirSync(this.#pathOf('')).flatMap((name) => (/^[1-9]\d*\.sock$/.test(name) ? Number.parseInt(name, 10) : []))
+  }
+
+  socketOf(pid: number): string {
+    return this.#pathOf(`${pid}.sock`)
+  }
+
+  /** Connections start paused. Closing the server removes the file. */
+  async listen(path: string): Promise<Server> {
+    rmSync(path, { force: true })
+    const server = createServer({ pauseOnConnect: true })
+    await once(server.listen({ path, exclusive: true }), 'listening')
+    return server
+  }
+
+  /** Two connected sockets that do not read yet. Calls must not overlap. */
+  async pair(): Promise<readonly [Socket, Socket]> {
+    const path = this.#pathOf('pair')
+    const server = await this.listen(path)
+    try {
+      const near = new Socket().pause().connect({ path })
+      const [[far]] = await Promise.all([once(server, 'connection'), once(near, 'connect')])
+      return [near, far]
+    } finally {
+      server.close()
+    }
+  }
+
+  close(): void {
+    closeSync(this.#fd)
+  }
+
+  /** The path of a socket may have only 107 bytes. This path is short, and stays valid when the directory is moved. */
+  #pathOf(name: string): string {
+    return `/proc/self/fd/${this.#fd}/${name}`
+  }
+}

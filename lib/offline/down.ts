@@ -1,0 +1,78 @@
+/** Ends all that runs for a peer's directory: the peer, the containers that it has kept, and their proxy. */
+import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { SkeinError } from '../base/errors.js'
+import { keptProxiesOf } from '../ingress/index.js'
+import { readIdentity, type StateDir, stateDirAt } from '../peer/directory/state-dir.js'
+
+export interface DownOptions {
+  readonly dir: string
+  /** The engine's socket. Default: the socket that `noteEngine` has recorded, or else `usualSocket`. */
+  readonly socket: string | undefined
+  readonly usualSocket: string | undefined
+  readonly signal: AbortSignal
+}
+
+export interface Down {
+  readonly hasStoppedPeer: boolean
+  readonly containers: readonly string[]
+  readonly proxies: number
+}
+
+const engineFile = (dir: string): string => join(stateDirAt(dir).tasks, 'engine')
+
+/** Never rejects, because the socket can also be named later. */
+export async function noteEngine(dir: string, socket: string): Promise<void> {
+  const absolute = socket.includes('://') ? socket : resolve(socket)
+  await mkdir(stateDirAt(dir).tasks, { mode: 0o700 }).catch(() => undefined) // it exists
+  await writeFile(engineFile(dir), absolute).catch(() => undefined)
+}
+
+/** The directory stays, so the node can start again. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_UNREACHABLE */
+export async function bringDown({ dir, socket, usualSocket, signal }: DownOptions): Promise<Down> {
+  const identity = await readIdentity(stateDirAt(dir))
+  if (identity === undefined)
+    throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', `dir ${dir}: no peer has run there; name its directory with --dir`, { dir })
+  const hasStoppedPeer = await stopPeer(stateDirAt(dir), signal)
+  const engine = socket ?? (await readFile(engineFile(dir), 'utf8').catch(() => usualSocket))
+  // Stopping containers may still call each other, so the proxy ends last. It also ends if the engine is away.
+  const proxies = await keptProxiesOf(dir)
+  try {
+    const { removeKept } = await import('../drivers/docker/remove-kept.js')
+    return {
+      hasStoppedPeer,
+      containers: engine === undefined ? [] : await removeKept(identity.node, engine),
+      proxies: proxies.count,
+    }
+  } finally {
+    await proxies.end()
+  }
+}
+
+async function stopPeer(dir: StateDir, signal: AbortSignal): Promise<boolean> {
+  if (process.platform !== 'linux') {
+    if ((await stat(join(dir.path, 'control.json')).catch(() => undefined)) === undefined) return false
+    const words = `dir ${dir.path}: its peer seems to run; stop the peer first, or remove control.json if it has crashed`
+    throw new SkeinError('ERR_SKEIN_DIR_IN_USE', words, { dir: dir.path })
+  }
+  const pid = await holderOf(dir)
+  if (pid === undefined) return false
+  process.kill(pid, 'SIGTERM')
+  while ((await holderOf(dir)) === pid) await sleep(100, undefined, { signal })
+  return true
+}
+
+/** The process that has locked the directory. To try the lock would write files, which may then belong to another user. */
+async function holderOf({ db }: StateDir): Promise<number | undefined> {
+  const lock = await stat(join(db, 'LOCK')).catch(() => undefined)
+  if (lock === undefined) return undefined
+  for (const pid of new Set((await readFile('/proc/locks', 'latin1')).match(/(?<=POSIX +ADVISORY +WRITE +)\d+/g))) {
+    // A process may end meanwhile, or belong to another user.
+    for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
+      const open = await stat(`/proc/${pid}/fd/${fd}`).catch(() => undefined)
+      if (open?.ino === lock.ino && open.dev === lock.dev) return Number(pid)
+    }
+  }
+  return undefined
+}
