@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util'
 import type { Settings } from './reach/cluster.js'
 import { continuity, killedProcess } from './reach/continuity.js'
 import { dns } from './reach/dns.js'
+import { pgbench } from './reach/pgbench.js'
 import { speed } from './reach/speed.js'
 import { machine, print, type Row, readArguments, rowsOrFault } from './report.js'
 
@@ -12,6 +13,7 @@ const parts: Readonly<Record<string, (settings: Settings) => Promise<readonly Ro
   kill: killedProcess,
   speed,
   dns,
+  pgbench,
 }
 
 const text = (value: string) => ({ type: 'string', default: value }) as const
