@@ -8,8 +8,9 @@ import { deployGood, type FollowUp, playChange, type Scene } from './operator/ch
 import { playFault } from './operator/faults.js'
 import { Operator } from './operator/operator.js'
 import { found, restore, upgrade } from './operator/renewals.js'
+import { upgradeBuild } from './operator/restarts.js'
 import type { Site } from './site/site.js'
-import { type Action, formatStep, type HostName, hostAfter, isFault, type Step, secondsBeforeRejoin } from './steps.js'
+import { type Action, formatStep, type HostName, hostAfter, isFault, isRenewal, type Step, secondsBeforeRejoin } from './steps.js'
 import { BrokenPromise, type Story } from './story.js'
 
 export class Year {
@@ -78,7 +79,7 @@ export class Year {
     // Two destroyed disks may have held both copies of an image. The operator builds one to run, and one to roll back to.
     for (let left = operator.builds && operator.rejoinAfterMs > 0 ? 2 : 0; left > 0; left--)
       await playChange(operator, { kind: 'deploy', version: 'good' }, this.#calmScene(operator))
-    if (scene.isTroubled || ['drain', 'restore', 'upgrade'].includes(action.kind)) this.#reportsAfterFaults = undefined
+    if (scene.isTroubled || action.kind === 'drain' || isRenewal(action)) this.#reportsAfterFaults = undefined
     await this.#settle(operator)
   }
 
@@ -94,7 +95,8 @@ export class Year {
     const quietHosts = hosts.filter((host) => !faults.some((fault) => 'host' in fault && hostOf(fault.host) === host))
     operator.desk = quietHosts[this.played.length % quietHosts.length] ?? operator.desk
     this.#story.tell(`  ${roles.leader} leads, db is on ${order}, cache is on ${cart}`)
-    return { isTroubled: faults.length > 0, losesDisk: faults.some(({ kind }) => kind === 'reinstall'), quietHosts, hostOf }
+    const losesDisk = faults.some(({ kind }) => kind === 'reinstall')
+    return { isTroubled: faults.length > 0, isOverlapped: actions.length > 1, losesDisk, quietHosts, hostOf }
   }
 
   /** Waits until exactly the wanted containers run and every client is served, and then audits the data. */
@@ -135,6 +137,7 @@ function holdsSockets(action: Action): boolean {
 
 async function playAction(operator: Operator, action: Action, scene: Scene): Promise<FollowUp> {
   if (action.kind === 'upgrade') await upgrade(operator)
+  else if (action.kind === 'upgrade-build') await upgradeBuild(operator)
   else if (action.kind === 'restore') await restore(operator)
   else if (isFault(action)) await playFault(operator, action, scene)
   else return await playChange(operator, action, scene)

@@ -50,9 +50,12 @@ export type Change =
   /** Writes the cluster's backup and a dump of the database. */
   | { readonly kind: 'backup' }
 
+/** A peer that crashes runs with `--keep-tasks`. */
+export type PeerEnd = 'keep-tasks' | 'stop-tasks' | 'crash'
+
 /** What happens to the machines. A fault is repaired after its `seconds`, or at once. */
 export type Fault =
-  | { readonly kind: 'restart-peer'; readonly host: Target; readonly tasks: 'keep-tasks' | 'stop-tasks' }
+  | { readonly kind: 'restart-peer'; readonly host: Target; readonly tasks: PeerEnd }
   | { readonly kind: 'restart-engine'; readonly host: Target }
   | { readonly kind: 'reboot'; readonly host: Target }
   | { readonly kind: 'power-cut'; readonly host: Target; readonly seconds: number }
@@ -68,6 +71,8 @@ export type Renewal =
   | { readonly kind: 'restore' }
   /** Only as the first step: the cluster is founded with the previous release, and is upgraded peer by peer. */
   | { readonly kind: 'upgrade' }
+  /** Every peer keeps its tasks, and is replaced by another build of this release. */
+  | { readonly kind: 'upgrade-build' }
 
 export type Action = Change | Fault | Renewal
 
@@ -100,7 +105,7 @@ const changeWords = {
 } satisfies Record<Change['kind'], Words>
 
 const faultWords = {
-  'restart-peer': { host: targets, tasks: ['keep-tasks', 'stop-tasks'] },
+  'restart-peer': { host: targets, tasks: ['keep-tasks', 'stop-tasks', 'crash'] },
   'restart-engine': { host: targets },
   reboot: { host: targets },
   'power-cut': { host: targets, seconds },
@@ -112,9 +117,15 @@ const faultWords = {
 
 type Words = Readonly<Record<string, readonly string[] | RegExp>>
 
-const wordsByKind = new Map<string, Words>(Object.entries({ ...changeWords, ...faultWords, restore: {}, upgrade: {} }))
+const wordsByKind = new Map<string, Words>(
+  Object.entries({ ...changeWords, ...faultWords, restore: {}, upgrade: {}, 'upgrade-build': {} }),
+)
 
 export const kinds = [...wordsByKind.keys()]
+
+export function isRenewal(action: Action): action is Renewal {
+  return ['restore', 'upgrade', 'upgrade-build'].includes(action.kind)
+}
 
 export function isFault(action: Action): action is Fault {
   return action.kind in faultWords
@@ -157,7 +168,7 @@ function parseStep(line: string, index: number): Step {
   if (action.kind === 'upgrade' && index > 0) refuse('upgrade can only be the first step')
   if (second === undefined) return { action }
   if (third !== undefined) refuse('at most two actions can overlap')
-  if (action.kind === 'restore' || action.kind === 'upgrade') refuse(`nothing can overlap ${action.kind}`)
+  if (isRenewal(action)) refuse(`nothing can overlap ${action.kind}`)
   const delay = seconds.test(second[0] ?? '') ? second.shift() : undefined
   const fault = parseAction(second, refuse)
   if (!isFault(fault)) return refuse(`the second action must be one of ${Object.keys(faultWords).join(', ')}`)

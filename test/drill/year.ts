@@ -12,6 +12,7 @@ export function* drawYear(seed: number): Generator<Step, never> {
     const share = dice.below(100)
     if (share < 4) yield { action: { kind: 'restore' } }
     else if (share < 10) yield troubledMove(dice)
+    else if (share < 13) yield { action: { kind: 'upgrade-build' } }
     else if (share < 40) yield { action: change() }
     else if (share < 58) yield { action: fault() }
     else yield { action: share < 86 ? change() : fault(), meanwhile: { afterSeconds: dice.below(9), action: second() } }
@@ -52,7 +53,7 @@ const changes: readonly Card<Change>[] = [
 ]
 
 const faults: readonly Card<Fault>[] = [
-  (dice) => ({ kind: 'restart-peer', host: dice.pick(targets), tasks: 'keep-tasks' }),
+  (dice) => ({ kind: 'restart-peer', host: dice.pick(targets), tasks: dice.isOdd ? 'keep-tasks' : 'crash' }),
   (dice) => ({ kind: 'restart-peer', host: dice.pick(targets), tasks: 'stop-tasks' }),
   (dice) => ({ kind: 'restart-engine', host: dice.pick(targets) }),
   (dice) => ({ kind: 'reboot', host: dice.pick(targets) }),

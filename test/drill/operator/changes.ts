@@ -21,6 +21,8 @@ export interface Scene {
   readonly isTroubled: boolean
   /** A fault of the step destroys a disk. */
   readonly losesDisk: boolean
+  /** The step has two actions. */
+  readonly isOverlapped?: boolean
   /** The hosts that no fault of the step touches. */
   readonly quietHosts: readonly Host[]
   hostOf(target: Target): Host

@@ -5,6 +5,7 @@ import type { Fault } from '../steps.js'
 import type { Scene } from './changes.js'
 import type { Operator } from './operator.js'
 import { rejoin, replaceData, waitForData } from './remedies.js'
+import { restartPeer } from './restarts.js'
 
 /** A host is switched and restarted by one fault at a time. Its cable and its disk can fail during any of them. */
 const turns = new WeakMap<Host, Promise<unknown>>()
@@ -20,7 +21,7 @@ export async function playFault(operator: Operator, fault: Fault, scene: Scene):
   }
   const host = scene.hostOf(fault.host)
   const play = async (): Promise<void> => {
-    if (fault.kind === 'restart-peer') return await restartPeer(operator, host, fault.tasks === 'keep-tasks')
+    if (fault.kind === 'restart-peer') return await restartPeer(operator, host, fault.tasks, scene.isOverlapped === true)
     const repaired = judge.disturb('host', host.name)
     story.tell(`  ${host.name}: ${fault.kind}`)
     await damageAndRepair(operator, fault.kind, host, outage)
@@ -78,23 +79,4 @@ async function reinstall(operator: Operator, host: Host): Promise<void> {
   await replaceData(operator, lost)
   // A move may have switched to this host before its task ran here.
   for (const errand of ['order', 'cart'] as const) if (targets[errand] === host.name) await waitForData(operator, errand)
-}
-
-/** `--keep-tasks` is a flag of the start. Where the running peer has the other setting, a first restart changes it. */
-async function restartPeer(operator: Operator, host: Host, keepsTasks: boolean): Promise<void> {
-  const restart = async (): Promise<void> => {
-    const repaired = operator.judge.disturb('peer', host.name)
-    operator.story.tell(`  ${host.name}: the peer stops and ${host.keepsTasks ? 'keeps' : 'stops'} its tasks`)
-    await host.peer.stop()
-    host.keepsTasks = keepsTasks
-    host.peer.start()
-    operator.story.tell(`  ${host.name}: the peer starts`)
-    repaired()
-  }
-  if (host.keepsTasks !== keepsTasks) {
-    await restart()
-    await operator.waitForCluster()
-    await operator.waitUntil('the shop answers', () => operator.judge.findUnserved())
-  }
-  await restart()
 }

@@ -13,6 +13,7 @@ export async function inflict(operator: Operator, fault: Fault, host: Host): Pro
   }
   switch (fault.kind) {
     case 'restart-peer':
+      if (fault.tasks === 'crash') return await repairAfter(world.time.between(2_300, 3_500), host.killPeer())
       return await repairAfter(world.time.between(300, 1_500), await host.stopPeer(fault.tasks))
     case 'restart-engine':
       return await repairAfter(world.time.between(1_000, 6_000), host.stopEngine())

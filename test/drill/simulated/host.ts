@@ -74,6 +74,14 @@ export class Host {
   }
 
   /** Each of these returns its repair. */
+  killPeer(): () => void {
+    const allowPeer = this.#hold('peer', () => this.startPeer())
+    this.peer?.end('reset')
+    this.peer = undefined
+    this.#killed()
+    return allowPeer
+  }
+
   stopEngine(): () => void {
     this.engine.halt()
     return this.#hold('engine', () => this.engine.resume())
@@ -87,10 +95,7 @@ export class Host {
 
   cutPower(): () => void {
     const repairs = [this.#world.cutCable(this.name), this.stopEngine()]
-    const allowPeer = this.#hold('peer', () => this.startPeer())
-    this.peer?.end('reset')
-    this.peer = undefined
-    this.#killed()
+    const allowPeer = this.killPeer()
     return () => {
       for (const repair of repairs) repair()
       this.#world.time.clock.after(this.#world.time.between(300, 1_500), allowPeer)

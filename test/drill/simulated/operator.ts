@@ -8,6 +8,7 @@ import {
   type HostName,
   hostAfter,
   isFault,
+  isRenewal,
   type Step,
   secondsBeforeRejoin,
   type Target,
@@ -116,7 +117,7 @@ export class Operator {
   }
 
   async #act(action: Action): Promise<void> {
-    if (action.kind === 'restore' || action.kind === 'upgrade') return await renew(this, action)
+    if (isRenewal(action)) return await renew(this, action)
     if (!isFault(action)) return await change(this, action)
     const host = this.hostOf('host' in action ? action.host : 'h1')
     this.world.tell(`FAULT ${formatAction('host' in action ? { ...action, host: host.name } : action)}`)

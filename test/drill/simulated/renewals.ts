@@ -15,7 +15,7 @@ export async function renew(operator: Operator, { kind }: Renewal): Promise<void
   const { world } = operator
   if (kind === 'restore') return await world.judge.service.outage(() => restoreCluster(operator))
   for (const host of shuffle(world.time.random, world.hosts)) {
-    const allowPeer = await host.stopPeer(host.usualStop)
+    const allowPeer = await host.stopPeer(kind === 'upgrade' ? host.usualStop : 'keep-tasks')
     host.release = 'present'
     await operator.sleep(world.time.between(300, 1_500))
     allowPeer()

@@ -1,10 +1,9 @@
 /** One life of a host: network, mount, host name and process namespaces that end together. */
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readlinkSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import { labAddress } from '../../support/lab.js'
-import { processesOfUser, signalChildren } from '../../support/processes.js'
+import { signalChildren } from '../../support/processes.js'
 
 export interface Hardware {
   readonly name: string
@@ -103,12 +102,6 @@ export class Boot {
     child.stdin.end(options.input)
     const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
     return { code: (code as number | null) ?? -1, stdout, stderr }
-  }
-
-  /** The processes of this host that run as `user`, without those in containers. */
-  processesOf(user: number): readonly number[] {
-    const namespace = readlinkSync(`/proc/${this.#holder.pid}/ns/pid_for_children`)
-    return processesOfUser(user, (pid) => readlinkSync(`/proc/${pid}/ns/pid`) === namespace)
   }
 
   /** Kills every process at once. The cable goes first, because a machine without power closes no connection. */

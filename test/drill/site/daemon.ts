@@ -47,6 +47,11 @@ export class Daemon {
     clearTimeout(timer)
   }
 
+  /** The program is started again, as after any crash. */
+  kill(): void {
+    this.#signal('SIGKILL')
+  }
+
   /** The host is about to lose its power. Resolves when the program has ended. */
   abandon(): Promise<void> {
     this.#isAbandoned = true

@@ -2,7 +2,6 @@
 import { chownSync, existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { eventually, frugalGo } from '../../support/engine.js'
-import { signal } from '../../support/processes.js'
 import { accounts, UnitFile } from '../../support/unit-file.js'
 import type { HostName } from '../steps.js'
 import { Boot, type Output, type RunOptions } from './boot.js'
@@ -143,10 +142,9 @@ export class Host {
     return this.#booted.spawn([...this.#asPeer, ...unit.words('ExecStart'), ...flags], { env })
   }
 
-  /** `KillMode=mixed`, then `ExecStopPost`. The user's processes stand for the unit's control group. */
+  /** `ExecStopPost`. With `KillMode=process`, systemd leaves the unit's other processes alone. */
   async #cleanUpPeer(): Promise<void> {
     if (this.#options.asRoot) return
-    signal(this.#booted.processesOf(unit.user), 'SIGKILL')
     await this.run(unit.words('ExecStopPost'), { asPeer: true })
   }
 }

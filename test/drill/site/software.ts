@@ -7,8 +7,8 @@ import { fileURLToPath } from 'node:url'
 export const projectDir = fileURLToPath(new URL('../../../..', import.meta.url))
 export const previousArchive = join(projectDir, '..', 'shared', 'releases', 'skein-0.4.0.tgz')
 
-/** `current` is the release under test. */
-export type Release = 'current' | 'previous'
+/** `current` is the release under test, and `rebuilt` another installation of it. */
+export type Release = 'current' | 'rebuilt' | 'previous'
 
 /** @param archive A packed release to test in place of this build. */
 export function installSoftware(dir: string, archive: string | undefined): void {
@@ -21,6 +21,7 @@ export function installSoftware(dir: string, archive: string | undefined): void 
     for (const part of ['package.json', 'dist/npm'])
       cpSync(join(projectDir, part), join(dir, 'current', part), { recursive: true })
   else unpack(archive, join(dir, 'current'))
+  execFileSync('cp', ['-al', join(dir, 'current'), join(dir, 'rebuilt')])
   if (existsSync(previousArchive)) unpack(previousArchive, join(dir, 'previous'))
   const launcher = '#!/bin/sh\nexec node "/run/software/$RELEASE/dist/npm/cli.js" "$@"\n'
   writeFileSync(join(dir, 'bin', 'skein'), launcher, { mode: 0o755 })

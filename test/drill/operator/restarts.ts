@@ -1,0 +1,70 @@
+/** Restarts of peers. Where a peer keeps its tasks and nothing else happens, the judge excuses no failure. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { judgeSeamless } from '../judge/seamless.js'
+import { findDifference } from '../judge/truth.js'
+import { type Host, unit } from '../site/host.js'
+import type { PeerEnd } from '../steps.js'
+import type { Operator } from './operator.js'
+
+export async function restartPeer(operator: Operator, host: Host, end: PeerEnd, isOverlapped: boolean): Promise<void> {
+  const isSeamless = end !== 'stop-tasks' && !isOverlapped
+  await setKeeping(operator, [host], end !== 'stop-tasks')
+  const play = (): Promise<void> => (end === 'crash' ? crash(operator, host) : restart(operator, host))
+  await (isSeamless ? seamlessly(operator, end === 'crash', play) : excused(operator, host, play))
+}
+
+/** docs/guides/upgrade.md, between two builds of this release. */
+export async function upgradeBuild(operator: Operator): Promise<void> {
+  const { hosts } = operator.site
+  await setKeeping(operator, hosts, true)
+  await seamlessly(operator, false, async () => {
+    for (const host of hosts) {
+      host.release = host.release === 'current' ? 'rebuilt' : 'current'
+      await restart(operator, host)
+      await operator.waitForCluster()
+    }
+  })
+}
+
+/** `--keep-tasks` is a flag of the start. Where the running peer has the other setting, a first restart changes it. */
+async function setKeeping(operator: Operator, hosts: readonly Host[], keepsTasks: boolean): Promise<void> {
+  for (const host of hosts.filter((each) => each.keepsTasks !== keepsTasks)) {
+    await excused(operator, host, () => restart(operator, host, keepsTasks))
+    await operator.waitForCluster()
+    await operator.waitUntil('the shop answers', () => operator.judge.findUnserved())
+  }
+}
+
+async function excused({ judge }: Operator, host: Host, work: () => Promise<void>): Promise<void> {
+  const repaired = judge.disturb('peer', host.name)
+  await work()
+  repaired()
+}
+
+async function seamlessly(operator: Operator, mayReplace: boolean, work: () => Promise<void>): Promise<void> {
+  const { judge, site } = operator
+  const untilCalm = (): Promise<void> =>
+    operator.waitUntil('the shop is calm', async () => judge.findUnserved() ?? (await findDifference(operator.shop, site.hosts)))
+  await untilCalm()
+  judge.declareCalm()
+  judge.holdsSocketsSinceMs = performance.now()
+  await judgeSeamless(site.hosts, mayReplace, async () => {
+    await work()
+    await operator.waitForCluster()
+    await untilCalm()
+  })
+}
+
+async function restart({ story }: Operator, host: Host, keepsTasks = host.keepsTasks): Promise<void> {
+  story.tell(`  ${host.name}: the peer stops and ${host.keepsTasks ? 'keeps' : 'stops'} its tasks`)
+  await host.peer.stop()
+  host.keepsTasks = keepsTasks
+  host.peer.start()
+  story.tell(`  ${host.name}: the peer starts`)
+}
+
+async function crash({ story }: Operator, host: Host): Promise<void> {
+  story.tell(`  ${host.name}: the peer is killed`)
+  host.peer.kill()
+  await sleep(Number(unit.words('RestartSec')) * 1_000)
+}
