@@ -68,6 +68,10 @@ export class HttpRoutes implements ProxyPart {
     this.#front?.finish()
   }
 
+  retire(): void {
+    this.#front?.retire()
+  }
+
   setChallenge(host: string, token: string, answer: string): void {
     this.#challenges.set(host, { path: challengePath + token, answer })
   }
