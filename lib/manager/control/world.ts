@@ -20,11 +20,17 @@ import type { Sealed } from '../../store/backup-rule.js'
 import type { Store } from '../../store/store.js'
 import type { BlobKeeper } from '../blobs/blob-keeper.js'
 import type { Engines } from '../engines/engines.js'
-import type { AcmeKeeper } from '../http/acme-keeper.js'
 import type { Proxies } from '../http/proxies.js'
 import type { Router } from '../machines/router.js'
 import type { LeaseWorld } from './leases.js'
 import type { LiveFacts } from './present.js'
+
+/** What the verbs need of the `AcmeKeeper`. */
+interface AcmeOrders {
+  failureOf(host: string): string | undefined
+  isRenewing(host: string): boolean
+  renew(host: string): string | undefined
+}
 
 export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly clock: Clock
@@ -38,7 +44,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   blobKeeper(): BlobKeeper
   /** Undefined unless this manager leads. */
-  acmeKeeper(): Pick<AcmeKeeper, 'failureOf' | 'isRenewing' | 'renew'> | undefined
+  acmeKeeper(): AcmeOrders | undefined
   routeCertificates(): readonly RouteCertificate[]
   /** How long a call waits for a leader before it fails. Covers several elections. */
   readonly leaderWaitMs: number
