@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
 import { connect, processDriver, restoreBackup } from '../../lib/index.js'
+import { get, webTask } from '../support/web.js'
 import { type ReleasePeer, ReleaseYard, unpack, withoutSecondRelease, writer } from './releases.js'
 import { eventually, freePorts, freshDir, startPeer } from './support.js'
 
@@ -132,4 +133,30 @@ t.test("a worker of 0.4.0 gets no tenant's task, and takes no tenant's service f
   t.equal(await textAt(`${host}:${local}`), 'default')
   const { id } = await shop.services.get('web')
   t.strictSame([peer.endpoints.list().filter(({ service }) => service === id), peer.endpoints.pick(id)], [[], undefined])
+})
+
+t.test('a worker of 0.4.0 serves no guarded route, and no other spelling of its path', needs, async (t) => {
+  const yard = new ReleaseYard('second')
+  t.teardown(() => yard.close())
+  const [httpPort = 0] = await freePorts(1)
+  const peer = await startPeer(t, { name: 'new', drivers: [processDriver()], publishAddress: '127.0.0.1', httpPort })
+  const flags = ['--no-docker', '--publish-address', '127.0.0.2', '--http-port', String(httpPort)]
+  await yard.start('second', 'old', '--join', await peer.invite('worker'), ...flags)
+  const routes = [{}, { host: 'a.test' }, { host: 'a.test', path: '/admin', allow: ['::1'] }]
+  const spec = { task: webTask, update: { monitorMs: 100 } }
+  await peer.services.create({ ...spec, name: 'wide', routes: routes.slice(0, 1) }, { wait: true })
+  await peer.services.create(
+    { ...spec, name: 'web', routes: [...routes.slice(1), { host: 'b.test', sticky: true, path: '/b', stripPath: true }] },
+    { wait: true },
+  )
+  const ask = (node: string, target: string) => get(node, `http://${target.replace('/', `:${httpPort}/`)}`).catch(() => undefined)
+  for (const node of ['127.0.0.1', '127.0.0.2'])
+    await eventually(`${node} serves the open host`, async () => (await ask(node, 'b.test/b/x'))?.seen.url === '/x')
+  const answers = ['127.0.0.1', '127.0.0.2'].flatMap((node) =>
+    ['a.test/admin', 'a.test/ADMIN'].map((target) => ask(node, target)),
+  )
+  t.same(
+    (await Promise.all(answers)).map((answer) => answer?.status),
+    [403, 403, 503, 503],
+  )
 })

@@ -10,7 +10,9 @@ t.test('ACME orders each name once for all nodes', { skip: !hasPebble && 'needs 
   t.teardown(pebble.stop)
   // An unusable certificate is replaced in the same way as one that is due.
   await a.secrets.create({ name: acmeSecretName('auto.test'), data: 'outdated' })
-  const ordered: Route[] = ['/', '/two'].map((path) => ({ host: 'auto.test', path, tls: 'acme' }))
+  // Neither a guard nor a redirect keeps the challenge from the authority.
+  const closed: Route = { host: 'auto.test', path: '/.well-known', allow: ['::2'], redirectTo: 'web.test' }
+  const ordered: Route[] = [closed, ...['/', '/two'].map((path): Route => ({ host: 'auto.test', path, tls: 'acme' }))]
   await addRoutes(...ordered)
   for (const node of [near, far]) await serves(node, https('auto.test'), { ca: pebble.root })
   t.equal(pebble.orders(), 1)
