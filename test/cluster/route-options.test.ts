@@ -239,6 +239,18 @@ t.test('a secret of users is checked, kept while in use, and rotated without a n
   await a.secrets.remove('users')
 })
 
+t.test("a stack's plan and deploy make the secret for the users in a label", async (t) => {
+  const labels = {
+    'traefik.http.routers.r.rule': 'Host(`label.test`)',
+    'traefik.http.routers.r.middlewares': 'gate',
+    'traefik.http.middlewares.gate.basicauth.users': /^sha:.*$/m.exec(users)?.[0],
+  }
+  const stack = { name: 's', text: JSON.stringify({ services: { app: { command: 'true', deploy: { replicas: 0, labels } } } }) }
+  await t.resolves(a.stacks.plan(stack))
+  await a.stacks.deploy(stack)
+  await t.resolves(eventually('the guard answers', async () => (await ask('label.test')).status === 401))
+})
+
 t.test('a namespace asks only its own services, and its viewers see no hash or token', async (t) => {
   await a.namespaces.create({ name: 'shop', allow: ['process'], hosts: ['shop.test'] })
   const shop = a.namespace('shop')

@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { digestsOfFiles } from '../../model/blob.js'
 import { openCanaryOf } from '../../model/canary.js'
 import type { TaskObservation } from '../../model/command.js'
+import { secretsOfRoutes } from '../../model/http-route.js'
 import { inNamespace } from '../../model/namespace.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
 import type { ServicePlan } from '../../model/service-plan.js'
@@ -89,7 +90,7 @@ class Stage {
     }
   }
 
-  assumeNeedsOf({ task: { secrets = [], configs = [], networks = [] } }: ServiceSpec): void {
+  assumeNeedsOf({ routes, task: { secrets = [], configs = [], networks = [] } }: ServiceSpec): void {
     const tables = this.#tables
     const row = <Rest>(name: string, rest: Rest) => {
       const id = this.#newId()
@@ -98,7 +99,10 @@ class Stage {
         record: { id, name, labels: {}, createdAtMs: 0, updatedAtMs: 0, version: 0, ...inNamespace(this.#namespace), ...rest },
       }
     }
-    for (const name of secrets.map((use) => (typeof use === 'string' ? use : use.secret)))
+    for (const name of new Set([
+      ...secrets.map((use) => (typeof use === 'string' ? use : use.secret)),
+      ...secretsOfRoutes(routes),
+    ]))
       if (!tables.secretByName(name, this.#namespace))
         tables.write({ kind: 'secret', ...row(name, { sealed: new Uint8Array() }) })
     for (const name of configs.map((use) => (typeof use === 'string' ? use : use.config)))
