@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { connect as connectHttp2 } from 'node:http2'
 import { createRequire } from 'node:module'
 import { buffer } from 'node:stream/consumers'
 import { brotliDecompressSync, createGunzip, gunzipSync } from 'node:zlib'
@@ -8,6 +9,7 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { connect, createPeer, type Route } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
 import { converged, deploy, unusedPort } from '../support/reach.js'
+import { selfSigned } from '../support/self-signed.js'
 import { begin, get } from '../support/web.js'
 
 if (process.platform !== 'linux') {
@@ -23,9 +25,10 @@ const { SKEIN_TASK: task, PORT } = process.env
 const server = require('http').createServer((request, response) => {
   const { url, headers } = request
   const send = (status, more, body) => response.writeHead(status, more).end(body)
-  if (url === '/verify' && headers.cookie !== 'session=good') return send(302, { Location: '/login', 'X-Seen': JSON.stringify(headers) }, 'log in')
+  if (url === '/verify' && !headers.cookie?.endsWith('session=good')) return send(302, { Location: '/login', 'X-Seen': JSON.stringify(headers) }, 'log in')
   if (url === '/verify') return send(200, { 'X-User': 'ann' })
   if (url === '/slow') return
+  if (url === '/grpc') return send(200, { 'Content-Type': 'application/grpc+json' }, 'x'.repeat(2000))
   if (url === '/events' || url === '/lines') return response.writeHead(200, { 'Content-Type': url === '/lines' ? 'text/plain' : 'text/event-stream' }).write('first')
   if (url === '/text' && headers.range) return send(206, { 'Content-Type': 'text/plain', 'Content-Range': 'bytes 0-1999/500000' }, 'x'.repeat(2000))
   if (url === '/text') return send(200, { 'Content-Type': 'text/plain', 'Content-Length': 500000, ETag: '"1"', Vary: 'Cookie' }, 'x'.repeat(500000))
@@ -38,7 +41,8 @@ const task = {
 }
 
 const [near, far, httpPort] = ['127.0.29.1', '127.0.29.2', await unusedPort()]
-const shared = { httpPort, httpsPort: 0, logger: silentLogger }
+const httpsPort = await unusedPort()
+const shared = { httpPort, httpsPort, logger: silentLogger }
 const a = await createPeer({ ...shared, name: 'a', listen: `${near}:0`, publishAddress: near })
 const b = await createPeer({ ...shared, name: 'b', listen: `${far}:0`, publishAddress: far, join: await a.invite('worker') })
 t.teardown(async () => {
@@ -55,6 +59,8 @@ apr1:$apr1$12345678$MxNyyL5tzVx/mu2DW7PX1/
 sha:{SHA}I7dElEdfX4dJgLdnbVEeI9iG2mQ=`
 
 await a.secrets.create({ name: 'users', data: users })
+const pem = selfSigned('DNS:two.test')
+await a.secrets.create({ name: 'pem', data: pem })
 const forwardAuth = { url: 'http://web/verify', responseHeaders: ['X-User', 'X-Groups'] }
 const routes: Route[] = [
   { host: far, sticky: true },
@@ -73,6 +79,7 @@ const routes: Route[] = [
   { host: 'outer.test', forwardAuth: { url: `http://${far}:${httpPort}/verify` } },
   { host: '*.moved.test', redirectTo: 'www.moved.test', responseHeaders: { 'X-Frame-Options': 'DENY' } },
   { host: 'headers.test', requestHeaders: { 'X-Key': 'hush', 'X-Debug': '' }, responseHeaders: { Server: '', 'X-A': 'b' } },
+  { host: 'two.test', tls: { secret: 'pem' }, forwardAuth, sticky: { cookie: 'pin' }, compress: true },
   { host: 'small.test', compress: true },
   { host: 'slow.test', timeouts: { responseMs: 50 } },
 ]
@@ -215,6 +222,29 @@ t.test('compression spares ranges and event streams, and holds no piece back', a
     t.equal(response.on('error', () => undefined).headers['content-encoding'], undefined)
   const lines = (await open('/lines', gzip)).on('error', () => undefined)
   t.equal(String((await once(lines.pipe(createGunzip()), 'data'))[0]), 'first')
+})
+
+t.test('options act on HTTP/2 alike, and gRPC is not compressed', async (t) => {
+  const session = connectHttp2(`https://${far}:${httpsPort}`, { ca: pem, servername: 'two.test' })
+  t.teardown(() => session.destroy())
+  const post = async (path: string, cookie: string[]) => {
+    const stream = session.request({
+      ':method': 'POST',
+      ':authority': 'two.test',
+      ':path': path,
+      'accept-encoding': 'gzip',
+      cookie,
+    })
+    const [[headers], body] = await Promise.all([once(stream.end('body'), 'response'), buffer(stream)])
+    return { headers, body }
+  }
+  t.match((await post('/text', ['a=b'])).headers, { ':status': 302, location: '/login' })
+  const first = await post('/text', ['session=good'])
+  t.equal(gunzipSync(first.body).length, 500_000)
+  const [pin = ''] = first.headers['set-cookie']
+  t.match(pin, /; Secure$/)
+  const { headers } = await post('/grpc', [pin.split(';')[0], 'session=good'])
+  t.same([headers[':status'], headers['content-encoding'], headers['set-cookie']], [200, undefined, undefined])
 })
 
 t.test('a secret of users is checked, kept while in use, and rotated without a new task', async (t) => {
