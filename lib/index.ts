@@ -150,7 +150,7 @@ export {
   type UnitLogLine,
 } from './drivers/index.js'
 export type { KeyRole } from './model/access-key.js'
-export type { CanaryPolicy } from './model/canary.js'
+export type { CanaryPolicy, RequestCount, VersionCounts } from './model/canary.js'
 export type { HealthCheck, ReadyCheck } from './model/health.js'
 export type { AcmeOptions, Route } from './model/http-route.js'
 export type { Schedule, ServiceMode } from './model/mode.js'

@@ -1,5 +1,6 @@
 /** A service as callers see it, with the state of its rollout or job. */
 
+import type { VersionCounts } from '../model/canary.js'
 import type { RunState } from '../model/job-run.js'
 import type { ResolvedPort } from '../model/port.js'
 import type { RolloutPhase } from '../model/rollout.js'
@@ -76,6 +77,8 @@ export interface Canary {
   readonly state: 'starting' | 'watching' | 'waiting' | 'promoted'
   /** When a timed canary is promoted. Set in the state `watching`. */
   readonly promoteAt?: Date
+  /** The requests by route so far. Only `services.get` on the leader has them, and only until the canary ends. */
+  readonly counts?: VersionCounts
   /** Why the canary was promoted, with the numbers of requests. */
   readonly reason?: string
 }

@@ -84,6 +84,7 @@ export class Manager {
   #founding: Founding | undefined
   #dispatcher: Dispatcher | undefined
   #reconciler: Reconciler | undefined
+  #canaries: CanaryWatch | undefined
   #blobKeeper: BlobKeeper | undefined
   #leaseKeeper: LeaseKeeper | undefined
   /** Aborts when this manager's leadership ends. Dependants, such as local sessions, then look for the next leader. */
@@ -479,6 +480,7 @@ export class Manager {
     })
     this.#dispatcher = dispatcher
     this.#reconciler = reconciler
+    this.#canaries = canaries
     this.#leaseKeeper = new LeaseKeeper({ store: this.store, clock, dial: this.#o.dial, confirm: () => this.#confirm(term) })
     this.#blobKeeper = new BlobKeeper({ ...this.#controlWorld(), confirm: () => this.#confirm(term) })
     const roles = new RoleKeeper({
@@ -653,6 +655,7 @@ export class Manager {
       checkRemovable: (node) => checkRemovable(node, this.#quorumView()),
       checkDemotable: (node) => checkDemotable(node, this.#quorumView()),
       placement: (task) => this.#placement(task),
+      trafficOf: (service) => this.#canaries?.trafficOf(service),
       turn: (task) => this.#reconciler?.why(task.handle)?.turn,
       waitsFor: ({ handle }) => this.#reconciler?.waitsFor(handle),
       endpoints: (service) => o.endpoints(service),

@@ -59,13 +59,16 @@ export function periodOf({ rollout }: WithCanary): string {
 }
 
 export interface RequestCount {
+  /** Requests that have ended. */
   readonly requests: number
   /** Requests that ended with a 5xx answer. */
   readonly errors: number
 }
 
 export interface VersionCounts {
+  /** The requests of the new version. */
   readonly canary: RequestCount
+  /** The requests of all earlier versions. */
   readonly old: RequestCount
 }
 
@@ -87,7 +90,7 @@ export function trafficFault({ canary, old }: VersionCounts, maxErrorRate: numbe
   return `the canary failed ${countText(canary)}, above maxErrorRate ${percentText(maxErrorRate)}; the old version failed ${countText(old)}`
 }
 
-/** What the requests say of a canary that is promoted. */
+/** What the requests say of a canary that has not failed. */
 export function trafficText({ canary, old }: VersionCounts): string {
   if (canary.requests < verdictRequestsLeast)
     return `too few requests for a verdict: the canary got ${canary.requests} of the ${verdictRequestsLeast} needed, and failed ${canary.errors}`

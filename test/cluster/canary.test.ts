@@ -104,6 +104,10 @@ t.test('a manual canary ends the deploy with 4, also for a service that depends 
   t.match(await deploy('v2', '{ percent: 25 }'), { code: 4, text: /skein rollout promote shop_web/ })
   await eventually('the share is a quarter', async () => (await answers(40)).v2 === 10)
   t.match(await skein('rollout status shop_web'), { code: 0, text: /canary +waiting: 1 replica, 25% of the requests/ })
+  await eventually(
+    'both proxies are counted',
+    async () => ((await a.services.get('shop_web')).rollout?.canary?.counts?.old.requests ?? 0) >= 30,
+  )
   t.has(await skein('service scale shop_web=3'), { code: 0 })
   t.has(await skein('rollout promote shop_web'), { code: 0 })
   t.same(await answers(6), { v2: 6 })

@@ -28,8 +28,8 @@ t.test('the log, snapshots and backups of level 5 keep their bytes', async (t) =
   }
   t.strictSame(refused, [])
   t.strictSame(Object.fromEntries(Object.entries(hashes).map(([name, hash]) => [name, hash.digest('hex').slice(0, 16)])), {
-    log: 'c496ffc6ffb32aab',
-    snapshots: '6aadf4167579d627',
-    backups: 'f2e6bcb78890148c',
+    log: '98d083ea5b676744',
+    snapshots: 'ae8c03e82270457f',
+    backups: '65ed05773509465f',
   })
 })

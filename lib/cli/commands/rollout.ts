@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import type { ServiceVersion } from '../../contract/rollouts.js'
 import type { Canary, Service } from '../../contract/service-state.js'
-import { canaryDefaults } from '../../model/canary.js'
+import { canaryDefaults, trafficText } from '../../model/canary.js'
 import { dataSwitchWarnings } from '../../model/data-switch.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -105,6 +105,7 @@ function rolloutLines(service: Service, nowMs: number): readonly string[] {
     `version   ${specVersion}${rollback ? `, which restores ${rollback.to} in place of ${rollback.from}` : ''}`,
     `slots     ${done}/${total} done, ${failed} failed`,
     ...(canary ? [`canary    ${canaryText(service, canary, nowMs)}`] : []),
+    ...(canary?.counts ? [`requests  ${trafficText(canary.counts)}`] : []),
     `started   ${age(startedAt, nowMs)} ago`,
     ...(deadline ? [`deadline  in ${age(new Date(nowMs), deadline.getTime())}`] : []),
     ...(reason ? [`reason    ${reason}`] : []),

@@ -41,6 +41,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
   const { submit, once } = writerOf(store)
   const servicesOver = (submit: Writer['submit']) =>
     serviceHandlers({
+      trafficOf: world.trafficOf,
       prepare: (id, spec, context) => prepareSpec(world, id, spec, context),
       store,
       submit,

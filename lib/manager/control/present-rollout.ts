@@ -2,11 +2,11 @@
 
 import type { ServiceVersion } from '../../contract/rollouts.js'
 import type { Rollout, Service } from '../../contract/service-state.js'
-import { openCanaryOf, promotionAtMs } from '../../model/canary.js'
+import { openCanaryOf, periodOf, promotionAtMs } from '../../model/canary.js'
 import { secretsOfRoutes } from '../../model/http-route.js'
 import { isUnderWay, type Rollout as RolloutRecord, untriedReason } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
-import { isIdle } from '../../orchestrator/index.js'
+import { isIdle, type Traffic } from '../../orchestrator/index.js'
 import type { View } from '../../store/view.js'
 
 export function presentRollout(view: View, service: ServiceRecord, record: RolloutRecord): Pick<Service, 'rollout' | 'update'> {
@@ -32,6 +32,16 @@ export function presentRollout(view: View, service: ServiceRecord, record: Rollo
     ...(isDismissed && { isDismissed }),
   }
   return { rollout, update: { state: swarmState(record), message: reason || `${done} of ${total} slots done` } }
+}
+
+/** Adds the requests that the leader has counted for an open canary. */
+export function withRequests(shown: Service, record: ServiceRecord, traffic: Traffic | undefined): Service {
+  const { rollout } = shown
+  if (rollout?.canary === undefined || traffic?.period !== periodOf(record) || openCanaryOf(record) === undefined) return shown
+  return {
+    ...shown,
+    rollout: { ...rollout, canary: { ...rollout.canary, counts: { canary: traffic.canary, old: traffic.old } } },
+  }
 }
 
 function presentCanary(service: ServiceRecord, record: RolloutRecord): Pick<Rollout, 'canary'> {

@@ -13,7 +13,7 @@ import { newServiceSpec } from '../../model/new-spec.js'
 import { scaledMode } from '../../model/resolve-mode.js'
 import { hasEnded } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
-import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget } from '../../orchestrator/index.js'
+import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget, type TrafficOf } from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
 import { findService, transact } from '../../store/index.js'
 import { decide } from '../../store/nouns/service/decide.js'
@@ -25,11 +25,13 @@ import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { presentService } from './present.js'
+import { withRequests } from './present-rollout.js'
 import { restorationOps } from './releases.js'
 import { submissionOf, type Writer } from './writer.js'
 
 export interface ServiceHandlersWorld extends Writer {
   readonly store: Store
+  readonly trafficOf?: TrafficOf | undefined
   prepare(service: string, spec: ServiceSpec, context: CallContext): Promise<PreparedSpec>
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
@@ -37,7 +39,14 @@ export interface ServiceHandlersWorld extends Writer {
 
 type ServiceVerb = Exclude<keyof typeof serviceVerbs, 'services.ensure'>
 
-export function serviceHandlers({ store, prepare, submit, once, endpoints }: ServiceHandlersWorld): Handlers<ServiceVerb> {
+export function serviceHandlers({
+  store,
+  prepare,
+  submit,
+  once,
+  endpoints,
+  trafficOf,
+}: ServiceHandlersWorld): Handlers<ServiceVerb> {
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
   const find = (ref: string, sight: Sight): ServiceRecord => findService(within(view(), sight), ref)
@@ -58,7 +67,10 @@ export function serviceHandlers({ store, prepare, submit, once, endpoints }: Ser
       )
       return shown(id, context)
     },
-    'services.get': async ({ ref }, context) => shown(ref, context),
+    'services.get': async ({ ref }, context) => {
+      const record = find(ref, context)
+      return withRequests(presentService(view(), record), record, trafficOf?.(record.id))
+    },
     'services.list': async ({ filter }, context) => {
       const found = [...within(view(), context).services()].filter(({ spec }) => fits(spec, filter))
       return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each)))

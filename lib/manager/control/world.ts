@@ -15,6 +15,7 @@ import type { Status } from '../../contract/status.js'
 import type { Why } from '../../contract/tasks.js'
 import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
 import type { Task as TaskRecord } from '../../model/task.js'
+import type { TrafficOf } from '../../orchestrator/index.js'
 import type { Turn } from '../../scheduler/index.js'
 import type { Sealed } from '../../store/backup-rule.js'
 import type { Store } from '../../store/store.js'
@@ -88,6 +89,8 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   /** Throws when demoting this manager would risk the quorum. */
   checkDemotable(node: NodeRecord): void
   placement(task: TaskRecord): Why['placement']
+  /** The requests of a service's canary; known on the leader. */
+  readonly trafficOf?: TrafficOf
   /** A pending task's place among those that wait for room. */
   turn(task: TaskRecord): Turn | undefined
   /** Why a runnable task has not been started yet. Only the leader knows. */

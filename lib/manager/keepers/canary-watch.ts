@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { pause } from '../../base/pause.js'
-import { type CanaryReport, openCanaryOf, periodOf, type RequestCount } from '../../model/canary.js'
+import { type CanaryReport, openCanaryOf, periodOf, promotionAtMs, type RequestCount, trafficFault } from '../../model/canary.js'
 import { isUnderWay } from '../../model/rollout.js'
 import type { Service } from '../../model/service.js'
 import type { Traffic } from '../../orchestrator/index.js'
@@ -21,7 +21,7 @@ interface Counted {
   readonly reports: ReadonlyMap<string, CanaryReport>
 }
 
-/** A longer pause lets a bad canary fail more requests. Each round costs a call to every node, and a pass of the planners. */
+/** A longer pause lets a bad canary fail more requests. Each round costs a call to every node. */
 const roundMs = 1_000
 
 /** Collects the proxies' counts of requests while any service has a canary. The planner judges them. */
@@ -49,12 +49,13 @@ export class CanaryWatch implements Keeper {
   /** Does not wait for the answers of a round, which writes nothing. */
   async stop(): Promise<void> {
     this.#stopping.abort()
+    this.#counted = new Map()
     this.#woken.resolve()
   }
 
   readonly trafficOf = (service: string): Traffic | undefined => this.#counted.get(service)?.traffic
 
-  /** Calls the listener after each round. Returns a function that unsubscribes. */
+  /** Calls the listener after each round whose counts may end a canary. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -69,7 +70,8 @@ export class CanaryWatch implements Keeper {
       this.#counted = services.length === 0 ? new Map() : await this.#count(services)
       if (services.length === 0) await this.#woken.promise
       else {
-        for (const listener of this.#listeners) listener()
+        if (services.some((service) => isDecisive(service, this.trafficOf(service.id))))
+          for (const listener of this.#listeners) listener()
         await pause(clock, roundMs, signal)
       }
     }
@@ -79,13 +81,16 @@ export class CanaryWatch implements Keeper {
   async #count(services: readonly Service[]): Promise<Map<string, Counted>> {
     const { store, proxies } = this.#world
     const askedAtMs = store.time.now()
-    const answers = await proxies.askAll({ type: 'canaries' })
+    const answers = (await proxies.askAll({ type: 'canaries' })).map(({ node, canaries = [] }) => ({
+      node,
+      byService: new Map(canaries.map((report) => [report.service, report])),
+    }))
     const counted = services.map((service): [string, Counted] => {
       const [period, last] = [periodOf(service), this.#counted.get(service.id)]
       const reports = new Map(last?.traffic.period === period ? last.reports : [])
-      for (const { node, canaries = [] } of answers) {
-        const report = canaries.find((each) => each.service === service.id && each.period === period)
-        if (report !== undefined) reports.set(`${node.id} ${report.counter}`, report)
+      for (const { node, byService } of answers) {
+        const report = byService.get(service.id)
+        if (report?.period === period) reports.set(`${node.id} ${report.counter}`, report)
       }
       const [canary, old] = [sumOf(reports.values(), 'canary'), sumOf(reports.values(), 'old')]
       return [service.id, { reports, traffic: { period, askedAtMs, canary, old } }]
@@ -96,6 +101,14 @@ export class CanaryWatch implements Keeper {
 
 function isCounted(service: Service): boolean {
   return openCanaryOf(service) !== undefined && isUnderWay(service.rollout) && Boolean(service.spec.routes?.length)
+}
+
+/** A manual canary may wait for weeks, and must not make the leader plan every second. */
+function isDecisive(service: Service, traffic: Traffic | undefined): boolean {
+  const canary = openCanaryOf(service)
+  if (canary === undefined || traffic === undefined) return false
+  const atMs = promotionAtMs(service, canary) ?? Number.POSITIVE_INFINITY
+  return traffic.askedAtMs >= atMs || trafficFault(traffic, canary.maxErrorRate) !== undefined
 }
 
 function sumOf(reports: Iterable<CanaryReport>, version: 'canary' | 'old'): RequestCount {
