@@ -209,6 +209,39 @@ t.test('a restarted agent takes over what its driver still runs, without startin
   await manager.until(() => manager.stateOf('web.1.1') === 'complete')
 })
 
+t.test('a ready check stops no task, and a kept task has its readiness after a restart of the agent', async (t) => {
+  let code = 1
+  const driver = new FakeDriver()
+  const prepare = driver.prepare.bind(driver)
+  driver.prepare = async (...given) => Object.assign(await prepare(...given), { exec: async () => code })
+  const { agent, manager, clock, again } = bench(t, { drivers: [driver] })
+  const task = aTask('web.1.1')
+  const reports = async (state: string, message: string): Promise<void> => {
+    for (let probes = 0; probes < 20 && manager.reportOf(task.id)?.message !== message; probes++) {
+      await settle()
+      await clock.advance(10)
+    }
+    t.has(manager.reportOf(task.id), { state, message })
+  }
+  const unready = 'not ready: the ready command exited with code 1'
+  manager.first = complete([{ ...task, spec: { ...task.spec, ready: { command: ['check'], intervalMs: 10 } } }])
+  await agent.start()
+  await reports('starting', unready)
+  code = 0
+  await reports('running', 'started')
+  code = 1
+  await reports('running', unready)
+  await agent.stop({ drain: 'leave-tasks' })
+  driver.recoverable.set(task.id, driver.unit(task.id))
+  manager.reports.length = 0
+  await again(driver).start()
+  await manager.until(() => manager.reportOf(task.id) !== undefined)
+  t.has(manager.reportOf(task.id), { state: 'running', message: unready })
+  code = 0
+  await reports('running', 'ready again')
+  t.same(driver.calls, ['prepare web.1.1', 'start web.1.1'])
+})
+
 t.test('a restarted agent reports a vanished task as failed, and does not run it again', async (t) => {
   const { agent, manager, again } = bench(t)
   manager.first = complete([aTask('web.1.1'), aTask('web.2.1', 'ready')])
