@@ -23,6 +23,7 @@ import { HttpRoutes } from './http/http-routes.js'
 import { answerLeader } from './http/leader-requests.js'
 import { passwordChecks } from './http/options/password-checks.js'
 import { type AccessRecords, RequestTrace } from './http/request-trace.js'
+import { loadParser } from './http/upstream/with-undici.js'
 import { Listeners } from './listeners.js'
 import { type LocalTask, LocalTasks } from './local-tasks.js'
 import { LoopbackPorts } from './loopback-ports.js'
@@ -225,6 +226,7 @@ export class NodeProxy {
   /** From now on the proxy provides in advance for what it cannot get without its peer. */
   prepareToOutlive(): void {
     this.#isKept = true
+    loadParser()
     this.#refresh()
   }
 

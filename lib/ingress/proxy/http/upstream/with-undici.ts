@@ -1,8 +1,9 @@
 /** Sends a request without a body over HTTP/1.1. undici takes less processor time for it than `node:http`. */
 import type { Socket } from 'node:net'
-import type { Duplex } from 'node:stream'
+import { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import Client from 'undici/lib/dispatcher/client.js'
+import { ignore } from '../../splice.js'
 import { httpLimits } from '../limits.js'
 import { headerOf } from '../messages.js'
 import type { Receiver, Sender, Sending } from './sender.js'
@@ -15,6 +16,13 @@ export const sendWithUndici: Sender = (connection, { method, path, headers }, re
   const options = { method, path, headers, reset: false, servername: 'task' }
   ;(clients.get(connection) ?? clientOn(connection)).dispatch(options, handler)
   return handler
+}
+
+/** undici reads its parser from disk for the first request. A proxy that outlives its peer may by then find the file replaced. */
+export function loadParser(): void {
+  const connection: Duplex = new Duplex({ read: ignore, write: () => connection.destroy() })
+  const handler = { onConnect: ignore, onHeaders: () => true, onData: () => true, onComplete: ignore, onError: ignore }
+  clientOn(connection).dispatch({ method: 'GET', path: '/' }, handler)
 }
 
 function clientOn(connection: Duplex): Client {
