@@ -35,7 +35,7 @@ export class Year {
   /** No step begins after `forMs`. Rejects with the first promise that breaks. */
   async play(steps: Iterator<Step>, forMs: number): Promise<void> {
     let next = steps.next()
-    const operator = await this.#open(next.value?.action.kind === 'upgrade')
+    const operator = await this.#open(next.value?.action.kind)
     const playAll = async (): Promise<void> => {
       await this.#settle(operator)
       for (const save of [saveCluster, saveDatabase]) await save(operator)
@@ -48,14 +48,15 @@ export class Year {
     await this.#close(operator)
   }
 
-  async #open(isOnPreviousRelease: boolean): Promise<Operator> {
+  async #open(first: Action['kind'] | undefined): Promise<Operator> {
+    const isOnPreviousRelease = first === 'upgrade'
     const [site, story] = [this.#site, this.#story]
     story.tell('the shop opens')
     const images = await site.open()
     const pushed = this.#builds && !isOnPreviousRelease ? undefined : await images.release('v0', 'good')
     const operator = new Operator({ site, story, images, judge: this.judge }, pushed)
     for (const host of site.hosts) host.release = isOnPreviousRelease ? 'previous' : 'current'
-    site.host('h2').keepsTasks = true
+    for (const host of site.hosts) host.keepsTasks = host.name === 'h2' || first === 'upgrade-build'
     await found(operator)
     await deployGood(operator, operator.shop, this.#calmScene(operator))
     return operator
