@@ -67,8 +67,11 @@ async function stopPeer(dir: StateDir, signal: AbortSignal): Promise<boolean> {
 async function holderOf({ db }: StateDir): Promise<number | undefined> {
   const lock = await stat(join(db, 'LOCK')).catch(() => undefined)
   if (lock === undefined) return undefined
-  for (const pid of new Set((await readFile('/proc/locks', 'latin1')).match(/(?<=POSIX +ADVISORY +WRITE +)\d+/g))) {
-    // A process may end meanwhile, or belong to another user.
+  const [major, minor] = [(lock.dev >> 8) & 0xfff, (lock.dev & 0xff) | ((lock.dev >>> 12) & 0xfff00)]
+  const own = `${[major, minor].map((each) => each.toString(16).padStart(2, '0')).join(':')}:${lock.ino}`
+  for (const [, pid, file] of (await readFile('/proc/locks', 'latin1')).matchAll(/^\d+: POSIX +\w+ +WRITE +([1-9]\d*) (\S+)/gm)) {
+    if (file === own) return Number(pid)
+    // btrfs and overlayfs report another device there. Open files are hidden if the process has more rights than this one.
     for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
       const open = await stat(`/proc/${pid}/fd/${fd}`).catch(() => undefined)
       if (open?.ino === lock.ino && open.dev === lock.dev) return Number(pid)
