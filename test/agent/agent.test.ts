@@ -219,7 +219,7 @@ t.test('a ready check stops no task, and a kept task has its readiness after a r
   const reports = async (state: string, message: string): Promise<void> => {
     for (let probes = 0; probes < 20 && manager.reportOf(task.id)?.message !== message; probes++) {
       await settle()
-      await clock.advance(10)
+      clock.advance(10)
     }
     t.has(manager.reportOf(task.id), { state, message })
   }

@@ -385,8 +385,10 @@ class Simulation {
     const opensNextStep =
       rollout?.phase !== was.rollout?.phase ||
       ops.some(({ op }) => op === 'tasks.desire' || op === 'node.drained' || op === 'rollout.canary')
+    // After a promotion the first count of done slots may come at any moment. It ends the restarts on the good version.
+    const endsTrial = rollout?.canary !== undefined && was.rollout?.done === 0 && rollout.done > 0
     const again = this.#servicePlan()
-    if (!opensNextStep) assert.deepEqual(again, [], 'planning twice plans nothing')
+    if (!opensNextStep && !endsTrial) assert.deepEqual(again, [], 'planning twice plans nothing')
     for (const op of again) for (const done of ops) assert.notDeepEqual(op, done, 'no step is repeated')
   }
 }
