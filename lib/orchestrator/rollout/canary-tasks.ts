@@ -1,5 +1,6 @@
 /** Chooses the slots of a canary, and keeps one task of the new version in each. Pure. */
 import { canaryCountOf, type OpenCanary } from '../../model/canary.js'
+import { awaitedUntilMs } from '../../model/outliving.js'
 import type { Task } from '../../model/task.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks } from '../slots.js'
@@ -35,9 +36,12 @@ export function* canariesOf(
   const ownOf = ({ slot }: Place): readonly Task[] => bySlot.get(slot.number) ?? []
   const isBeside = hasCanariesBeside(course)
   const canStay = (task: Task): boolean => freshness.isCurrent(task) && !(isBeside && mustLeave(view, task))
+  // A container outlives a restart of its peer, and is waited for as an old task is.
+  const isAwaited = (task: Task): boolean =>
+    isServing(task) && tally.waitsUntil(awaitedUntilMs(task, course.spec.task, view.node(task.node ?? '')) ?? 0)
   const canaryIn = (place: Place): Task | undefined => {
     const able = ableTasks(view, ownOf(place)).filter(canStay)
-    return able.find(isServing) ?? able.at(-1)
+    return able.find(isServing) ?? able.at(-1) ?? ownOf(place).find((task) => canStay(task) && isAwaited(task))
   }
   // With stop-first only a running task is replaced.
   const rankOf = (place: Place): number =>

@@ -5,9 +5,11 @@ import { CatalogSource } from '../../../lib/dispatcher/catalog-source.js'
 import { presentService } from '../../../lib/manager/control/present.js'
 import { type CanaryPolicy, periodOf, trafficFault } from '../../../lib/model/canary.js'
 import { emptyCatalog } from '../../../lib/model/catalog.js'
+import { keptNodeMessage } from '../../../lib/model/node.js'
 import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
 import { taskId } from '../../../lib/model/task.js'
 import { planServices, promotionOps, requestedAbort, runPlanner } from '../../../lib/orchestrator/index.js'
+import { isServing } from '../../../lib/orchestrator/task-facts.js'
 import { decide } from '../../../lib/store/nouns/service/decide.js'
 import { World } from './world.js'
 
@@ -162,6 +164,19 @@ t.test("a database's outage replaces no task, and holds up no rollback", async (
   t.same(sharesOf(world.run()), { nobody: 1_000 })
   t.equal(world.deploy('unready').run().rollout.phase, 'rolled-back')
   t.same(world.running(world.id).map(taskId), tasks.map(taskId))
+})
+
+t.test('a canary in a container stays while its peer restarts, and is replaced if the peer stays away', async (t) => {
+  const shape = { mode: { replicas: 2 }, routes, task: { image: 'shop', driver: 'docker' }, update: { canary: {} } }
+  const world = new World(shape, { level: 5, drivers: ['docker'] }).deploy('v2').run()
+  const canaries = () => world.tasks(world.id).filter((task) => task.specVersion > 1 && isServing(task))
+  const before = canaries()
+  world.apply({ op: 'node.status', id: before[0]?.node ?? '', state: 'down', message: keptNodeMessage })
+  world.run(2_000)
+  t.same(canaries().map(taskId), before.map(taskId))
+  world.run()
+  t.equal(canaries().length, 1)
+  t.not(canaries()[0]?.node, before[0]?.node)
 })
 
 t.test('a proxy counts by version, and begins again with the next deploy', async (t) => {
