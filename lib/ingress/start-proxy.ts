@@ -22,13 +22,15 @@ export interface StartedProxy {
 
 /** Without this, glibc returns the read buffers to the kernel after each collection, and page faults double the cost of a byte. */
 const allocatorSettings = { MALLOC_TRIM_THRESHOLD_: String(64 * 1024 * 1024) }
+/** V8 would keep the young generation small, and collect it often. 16 MiB saves a quarter of a request's processor time. */
+const heapFlag = '--min-semi-space-size=16'
 
 export function startProxy(identity: ProxyIdentity, peer: PeerCalls, { isKept = false } = {}): StartedProxy {
   const program = findProgram()
   if (program === undefined) return startInProcess(identity, peer)
   // The app's preloads and inspector port are not for the proxy. Extra authorities would cost it 50 ms, and it verifies no server.
   const { NODE_OPTIONS: _, NODE_EXTRA_CA_CERTS: __, ...env } = process.env
-  const child = spawn(process.execPath, [program, JSON.stringify(identity)], {
+  const child = spawn(process.execPath, [heapFlag, program, JSON.stringify(identity)], {
     env: { ...allocatorSettings, ...env },
     stdio: ['ignore', 'ignore', isKept ? 'ignore' : 'inherit', 'ipc'],
     detached: isKept,

@@ -12,15 +12,16 @@ export function accessRecord(visit: Visit, atMs: number): string {
   const { id, client, method, target, status, durationMs, sentBytes, task, cause, grpcStatus, downstream } = visit
   const agent = visit.header('user-agent')
   if (latest.atMs !== atMs) latest = { atMs, text: new Date(atMs).toISOString() }
-  return (
-    `${latest.text} ${cause === undefined ? 'stdout' : 'stderr'} {"status":${status},"method":"${method}","host":"${target.host}",` +
-    `"path":${quoted(target.path)},"ms":${Math.round(durationMs * 10) / 10},"bytes":${sentBytes},"client":"${client.address}",` +
-    `"scheme":"${client.scheme}","http":"${downstream.head.httpVersion}","id":"${id}"` +
-    (agent === undefined ? '' : `,"agent":${quoted(agent)}`) +
-    (grpcStatus === undefined ? '' : `,"grpcStatus":${grpcStatus}`) +
-    (cause === undefined ? '' : `,"cause":${quoted(cause)}`) +
-    (task === undefined ? '}\n' : `,"task":"${task}"}\n`)
-  )
+  // `join` makes one flat string. The pieces of a concatenation would stay alive until the batch is sent, and slow each collection.
+  return [
+    `${latest.text} ${cause === undefined ? 'stdout' : 'stderr'} {"status":${status},"method":"${method}","host":"${target.host}"`,
+    `,"path":${quoted(target.path)},"ms":${Math.round(durationMs * 10) / 10},"bytes":${sentBytes},"client":"${client.address}"`,
+    `,"scheme":"${client.scheme}","http":"${downstream.head.httpVersion}","id":"${id}"`,
+    agent === undefined ? '' : `,"agent":${quoted(agent)}`,
+    grpcStatus === undefined ? '' : `,"grpcStatus":${grpcStatus}`,
+    cause === undefined ? '' : `,"cause":${quoted(cause)}`,
+    task === undefined ? '}\n' : `,"task":"${task}"}\n`,
+  ].join('')
 }
 
 /** A JSON string of printable ASCII, which can neither end a line nor steer a terminal. */

@@ -160,12 +160,13 @@ export class Exchange implements Receiver {
     const { isAnswered, isGrpc, downstream } = this.#visit
     const { h2c } = this.#forwarded
     if (this.#isOver) return
+    const hint = h2c ? (isAnswered ? '' : '; does the task speak h2c?') : isGrpc ? '; gRPC needs a route with h2c' : ''
     // The task may have closed the kept connection just now. Only a request without effects can be sent again.
     const isRepeatable = !isAnswered && isSafe(downstream.head) && downstream.body === undefined
     if (isRepeatable && (kind === 'unsupported' || (kind === 'closed' && this.#isReused))) {
       this.#connected?.stream.destroy()
       void this.#attempt(h2c && !wantsUpgrade(downstream.head) ? 'h2c' : 'node', 'new')
-    } else this.#fail(502, messageOf(error) + (isGrpc && !h2c ? '; gRPC needs a route with h2c' : ''))
+    } else this.#fail(502, messageOf(error) + hint)
   }
 
   async #attempt(sender: keyof typeof senders, connection: 'pooled' | 'new'): Promise<void> {

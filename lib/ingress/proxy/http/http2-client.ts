@@ -16,6 +16,11 @@ export interface Http2World {
 /** `node:http` would change another spelling to capitals. */
 const methodForm = /^(?!CONNECT$)[A-Z][-A-Z_]{0,31}$/
 
+/** Includes one unsent chunk of each response. Node refuses new streams beyond it. */
+const sessionBytes = 40_000_000
+/** Node goes on counting the unsent bytes of a reset stream against `sessionBytes`. After this many, the client must reconnect. */
+const abandonedBytesMax = 8_000_000
+
 export class Http2Client {
   readonly #world: Http2World
   readonly #socket: Socket
@@ -24,6 +29,7 @@ export class Http2Client {
   #idleTimer: NodeJS.Timeout
   #isFresh = true
   #open = 0
+  #abandonedBytes = 0
   #resetsLeft: number
   #resetAtMs = performance.now()
 
@@ -41,8 +47,7 @@ export class Http2Client {
       },
       maxHeaderListPairs: headers,
       maxSendHeaderBlockLength: 8 * responseHeadBytes,
-      // In megabytes. It includes one unsent chunk of each response, and Node refuses new streams beyond it.
-      maxSessionMemory: 32,
+      maxSessionMemory: sessionBytes / 1e6,
       maxSessionInvalidFrames: 100,
       maxSessionRejectedStreams: 10,
     })
@@ -57,6 +62,7 @@ export class Http2Client {
 
   /** Sends GOAWAY. Open streams go on, and the client sends further requests on a new connection. */
   finish(): void {
+    if (this.#socket.destroyed) return
     this.#isFresh = false
     this.#session.close()
     // Node waits for the client to close.
@@ -82,6 +88,8 @@ export class Http2Client {
     stream.on('close', () => {
       if (--this.#open === 0) this.#idleTimer.refresh()
       if (stream.aborted && !downstream.isBrokenOff) this.#countReset()
+      if (stream.rstCode || stream.aborted) this.#abandonedBytes += downstream.queuedBytes
+      if (this.#abandonedBytes > abandonedBytesMax) this.finish()
     })
     // The exchange answers the first silence. A second means that the client does not read.
     let silences = 0

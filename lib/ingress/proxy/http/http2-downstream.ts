@@ -13,6 +13,8 @@ export class Http2Downstream implements Downstream {
   readonly sink: ServerHttp2Stream
   /** The proxy has reset the stream, not the client. */
   isBrokenOff = false
+  /** The bytes that waited to be sent after the latest write. */
+  queuedBytes = 0
   #received: readonly string[] = []
   #toSend: readonly string[] = []
 
@@ -58,7 +60,9 @@ export class Http2Downstream implements Downstream {
 
   /** Node has ended a response that may have no body. */
   write(chunk: Buffer): boolean {
-    return !this.sink.writable || this.sink.write(chunk)
+    if (!this.sink.writable) return true
+    this.queuedBytes = this.sink.writableLength + chunk.length
+    return this.sink.write(chunk)
   }
 
   end(trailers: readonly string[]): void {

@@ -2,7 +2,7 @@
  * Sends a request over HTTP/2 without TLS. A connection carries one stream at a time, so the balancer, the pool and the drain count
  * these requests as they count all others.
  */
-import { type ClientHttp2Session, connect, constants } from 'node:http2'
+import { type ClientHttp2Session, connect, constants, type OutgoingHttpHeaders } from 'node:http2'
 import type { Duplex } from 'node:stream'
 import { discard, ignore } from '../../splice.js'
 import { fieldsOf, listOf } from '../http2-fields.js'
@@ -23,14 +23,16 @@ export const sendWithH2c: Sender = (connection, { method, path, headers, downstr
   if (/\btrailers\b/i.test(String(head.headers.te))) fields.te = 'trailers'
   if (expectsContinue(head)) fields.expect = '100-continue'
   const stream = session.request(fields, { endStream: body === undefined, waitForTrailers: body !== undefined })
-  let toSend: readonly string[] = []
+  let toSend: OutgoingHttpHeaders = {}
   let received: readonly string[] = []
   let bytesLeft: number | undefined
   let isComplete = false
+  /** Node counts the unsent rest of a body against the session's memory for good. */
+  let isSent = body === undefined
   const fail = (error: Error): void => {
     if (!isComplete) receiver.onError(error, 'closed')
   }
-  const cut = (): void => fail(new Error(`the task ended the stream early, with code ${stream.rstCode}; does it speak h2c?`))
+  const cut = (): void => fail(new Error(`the task ended the stream early, with code ${stream.rstCode}`))
   // Node would discard what a closed stream has buffered for a slow client.
   const hangUp = (): unknown => stream.closed || connection.destroy()
   connection.off('end', discard).on('end', hangUp)
@@ -46,7 +48,10 @@ export const sendWithH2c: Sender = (connection, { method, path, headers, downstr
     })
   })
   stream.on('trailers', (trailers) => (received = listOf(trailers)))
-  stream.on('wantTrailers', () => stream.closed || stream.destroyed || stream.sendTrailers(fieldsOf(toSend)))
+  stream.on('wantTrailers', () => {
+    isSent = !stream.closed && !stream.destroyed
+    if (isSent) stream.sendTrailers(toSend)
+  })
   // Node also ends the body of a stream that was reset, or has lost its connection.
   stream.on('end', () => {
     if (bytesLeft === undefined || bytesLeft > 0 || (stream.rstCode ?? 0) !== constants.NGHTTP2_NO_ERROR) return
@@ -56,12 +61,12 @@ export const sendWithH2c: Sender = (connection, { method, path, headers, downstr
   stream.on('error', fail).on('close', () => {
     connection.off('end', hangUp).on('end', discard)
     if (!isComplete) cut()
-    else if (!session.closed && !session.destroyed) receiver.onIdle()
+    else if (isSent && !session.closed && !session.destroyed) receiver.onIdle()
   })
   return {
     body: stream,
     endBody: (trailers) => {
-      toSend = trailers
+      toSend = fieldsOf(trailers)
       stream.end()
     },
     resume: () => stream.resume(),
