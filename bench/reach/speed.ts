@@ -17,7 +17,7 @@ import {
   webTask,
   withCluster,
 } from './cluster.js'
-import { type Rival, startBareProxy, startHaproxy } from './rivals.js'
+import { processorMicros, type Rival, startBareProxy, startHaproxy } from './rivals.js'
 
 type Proxied = HostPort & { readonly pid: number }
 
@@ -88,12 +88,6 @@ async function compare(
       : [skipped(`${figure}, beside HAProxy`, '≥ 0.5× rival', 'apt-get install haproxy')]),
     toTell(`${figure}, to another node, encrypted`, of('remote'), null, 'more'),
   ]
-}
-
-/** User and system time of all threads: fields 14 and 15 of proc(5), in hundredths of a second. */
-function processorMicros(pid: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')
-  return (Number(fields[13]) + Number(fields[14])) * 10_000
 }
 
 async function connections(to: HostPort): Promise<number> {
