@@ -22,6 +22,7 @@ const server = `
 const serve = (request, response) => {
   const [path, hex] = request.url.split('?')
   if (path === '/raw') return request.socket.end(Buffer.from(hex, 'hex'), () => request.socket.destroy())
+  if (path === '/reset') return request.socket.write('HTTP/1.0 200 OK\\r\\n\\r\\nhalf', () => setTimeout(() => request.socket.resetAndDestroy(), 50))
   if (path === '/many') return response.setHeader('X-N', Array.from({ length: 3000 }, String)).end()
   if (request.headers.expect && path !== '/deaf') response.writeContinue()
   request.toArray().then((body) => response.end(Buffer.from([...request.rawHeaders, ...body, ...request.rawTrailers].join('|'), 'latin1')), () => {})
@@ -78,6 +79,25 @@ for (const node of [near, far]) {
     t.equal((await talk(node, head('/many'))).match(/\r\nX-N: /g)?.length, 3_000)
     const coded = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n'
     t.match(await talk(node, head(raw(coded))), /^HTTP\/1.1 502/)
+  })
+
+  t.test(`${node} passes unusual responses to a request without a body`, async (t) => {
+    const ask = (path: string) => talk(node, head(path).replace('POST', 'GET'))
+    for (const [sent, expected] of [
+      [
+        `200 ${name}\r\nContent-Length: 0\r\nContent-Disposition: ${name}\r\n\r\n`,
+        `200 ${name}\r\nContent-Disposition: ${name}\r\n`,
+      ],
+      ['200 OK\r\nA:\r\nB: 1\r\n\r\nuntil the end', /\r\nA: \r\nB: 1\r\n.*until the end\r\n0\r\n\r\n$/s],
+      ['200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\nX-Sum: 1\r\n\r\n', /0\r\nX-Sum: 1\r\n\r\n$/],
+      ['304 Not Modified\r\nContent-Length: 5\r\n\r\n', /^HTTP\/1.1 304.*Content-Length: 5/s],
+      ['100 Continue\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n', /^HTTP\/1.1 204/],
+      ['103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 204 No Content\r\n\r\n', /^HTTP\/1.1 103.*HTTP\/1.1 204/s],
+      ['101 Switching\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n', /^HTTP\/1.1 502/],
+    ] as const)
+      t.match(await ask(raw(`HTTP/1.1 ${sent}`)), expected)
+    t.equal((await ask('/many')).match(/\r\nX-N: /g)?.length, 3_000)
+    t.notMatch(await ask('/reset').catch(String), /\r\n0\r\n\r\n$/, 'a reset does not pass for the end of a body')
   })
 
   t.test(`${node} passes interim responses, and asks for no body that is refused`, async (t) => {
