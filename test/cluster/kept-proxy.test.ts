@@ -33,7 +33,10 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
     const child = spawn(process.execPath, [program, 'up', ...place, ...join, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
     t.teardown(() => child.kill('SIGKILL'))
     await once(child.stdout, 'data')
-    return (signal: NodeJS.Signals) => Promise.all([once(child, 'exit'), child.kill(signal)])
+    return (signal: NodeJS.Signals) => {
+      child.kill(signal)
+      return once(child, 'exit')
+    }
   }
   const proxies = () => readdirSync(`${home}/door/proxy`)
   const agent = new Agent({ keepAlive: true })

@@ -258,7 +258,8 @@ export class Ingress implements TaskTraffic {
     this.#proxy = undefined
     // A proxy that does not answer in time decides by itself, once the peer has left.
     const stays = this.#isKeeping && (proxy === undefined || (await this.#atMost(checkMs, proxy.call('wouldStay'))) !== false)
-    await Promise.all([...this.#started].map((each) => (stays ? each.leave() : this.#end(each))))
+    if (stays) for (const each of this.#started) each.leave()
+    else await Promise.all([...this.#started].map((each) => this.#end(each)))
     await Promise.all([...this.#started].map(({ ended }) => ended))
     await this.#accessLogs.close()
     this.#overdue.abort()
