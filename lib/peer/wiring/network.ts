@@ -1,7 +1,5 @@
 /** Start-up steps that connect a peer to the others: links, address, gossip, membership and ingress. */
-import { resolve } from 'node:path'
-
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import { systemRandom } from '../../base/system.js'
 import { Shelf } from '../../blobs/index.js'
