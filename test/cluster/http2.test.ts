@@ -129,6 +129,7 @@ for (const [node, scheme] of [
     t.equal(seen.headers['x-request-id'], headers['x-request-id'])
     const large = 'x'.repeat(3_000_000)
     t.ok((await ask(session, { ':method': 'POST', ':path': '/echo' }, large)).body === large)
+    t.match(await ask(session, { ':method': 'POST', ':path': '/echo' }, ''), { status: 200, body: /^$/ }, 'an empty body')
     t.match(await ask(session, { ':method': 'HEAD' }), { status: 200, body: /^$/ })
     t.equal((await ask(session, { ':authority': 'web.test' })).seen.headers.host, 'web.test', 'each stream has its own route')
     t.equal((await ask(session, { ':authority': 'elsewhere.test' })).status, 421)
@@ -152,12 +153,14 @@ for (const [node, scheme] of [
     t.match(await unary(client, 'fail'), { code: 5, details: 'no such thing' })
     const parts = await client.makeServerStreamRequest('/t/download', same, same, Buffer.from('abcdefghij')).toArray()
     t.equal(parts.map((part: Buffer) => part.toString('latin1', 99_999)).join(''), 'abcdefghij')
-    const joined = await new Promise((resolve) => {
-      const upload = client.makeClientStreamRequest('/t/upload', same, same, (error, bytes) => resolve(error ?? String(bytes)))
-      for (const part of ['a', 'b', 'c']) upload.write(Buffer.from(part))
-      upload.end()
-    })
-    t.equal(joined, 'abc')
+    for (const letters of ['abc', '']) {
+      const joined = await new Promise((resolve) => {
+        const upload = client.makeClientStreamRequest('/t/upload', same, same, (error, bytes) => resolve(error ?? String(bytes)))
+        for (const letter of letters) upload.write(Buffer.from(letter))
+        upload.end()
+      })
+      t.equal(joined, letters)
+    }
     const talk = client.makeBidiStreamRequest('/t/talk', same, same)
     for (const word of ['one', 'two']) {
       talk.write(Buffer.from(word))
@@ -172,6 +175,9 @@ t.test("the proxy's own answer to a gRPC call is a gRPC status", async (t) => {
   const client = grpcClient(near, 'nobody.test', 'http')
   t.teardown(() => client.close())
   t.match(await unary(client, ''), { code: 12, details: 'no route takes this host and path' })
+  const plain = grpcClient(near, 'safe.test', 'http')
+  t.teardown(() => plain.close())
+  t.match(await unary(plain, ''), { code: 12, details: 'the route redirects to https://safe.test' })
 })
 
 t.test('only a trusted proxy is believed', async (t) => {

@@ -208,7 +208,7 @@ export class Exchange implements Receiver {
       sizeBytes += chunk.length
       if (sizeBytes > bodyBytesMax) this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
     })
-    body.on('end', () => {
+    const end = (): void => {
       // Node also ends the body of a stream that was reset. The task must not take that body for complete.
       if (downstream.carrier.destroyed || this.#isOver) return
       try {
@@ -217,7 +217,10 @@ export class Exchange implements Receiver {
         this.#fail(502, messageOf(error)) // HTTP/2 allows trailers that Node refuses to write
       }
       this.#awaitResponse()
-    })
+    }
+    // An empty body of HTTP/2 ends without a reader, perhaps while the connection to the task was made.
+    if (body.readableEnded) end()
+    else body.on('end', end)
     if (sending.body !== undefined) body.pipe(sending.body, { end: false })
   }
 

@@ -1,6 +1,8 @@
 /** What a proxy must know of gRPC: its clients read a failure from `grpc-status`, not from the status of HTTP. Pure. */
 
-const codes: Readonly<Record<number, number>> = { 400: 13, 401: 16, 403: 7, 404: 12, 413: 8, 431: 8, 500: 13, 504: 4 }
+const codes: Readonly<Record<number, number>> = { 308: 12, 400: 13, 401: 16, 403: 7, 404: 12, 413: 8, 431: 8, 500: 13, 504: 4 }
+/** The route's own redirects have status 308. The others come from forward auth, and lead to a login. */
+const unauthenticated = 16
 const unavailable = 14
 
 /** gRPC-Web is not meant. It keeps its status in the body. */
@@ -11,5 +13,15 @@ export function isGrpc(contentType: string | undefined): boolean {
 /** The fields that end a call which the proxy would answer with this status. */
 export function grpcFailure(status: number, message: string): string[] {
   const text = message.trim().slice(0, 200).toWellFormed()
-  return ['grpc-status', String(codes[status] ?? unavailable), 'grpc-message', encodeURIComponent(text)]
+  return [
+    'grpc-status',
+    String(codes[status] ?? (status < 400 ? unauthenticated : unavailable)),
+    'grpc-message',
+    encodeURIComponent(text),
+  ]
+}
+
+/** A gRPC client follows no redirect, so its error names the target. */
+export function grpcWords(body: string | Buffer, location: string | undefined): string {
+  return location === undefined ? String(body) : `the route redirects to ${location}`
 }

@@ -3,7 +3,7 @@ import { STATUS_CODES } from 'node:http'
 import type { Transform } from 'node:stream'
 import type { Balance } from '../../../model/port.js'
 import type { Downstream } from './downstream.js'
-import { grpcFailure, isGrpc } from './grpc.js'
+import { grpcFailure, grpcWords, isGrpc } from './grpc.js'
 import { headerOf, type Origin, requestIdOf, type Target } from './messages.js'
 
 export { headerOf }
@@ -113,9 +113,10 @@ export class Visit implements Outcome {
   /** Answers in the proxy's own name. Does nothing if the request has an answer, or the client has gone. */
   answer(status: number, { cause, body = '', headers = [] }: OwnAnswer): void {
     if (this.isAnswered || this.isClosed) return
-    const isCall = this.isGrpc && status >= 400
+    const isCall = this.isGrpc && status >= 300
     const bytes = Buffer.from(isCall ? '' : body)
-    const all = isCall ? ['Content-Type', 'application/grpc', ...grpcFailure(status, String(body))] : [...headers]
+    const words = isCall ? grpcWords(body, headerOf(headers, 'location')) : ''
+    const all = isCall ? ['Content-Type', 'application/grpc', ...grpcFailure(status, words)] : [...headers]
     if (headerOf(all, 'content-type') === undefined) all.push('Content-Type', 'text/plain; charset=utf-8')
     if (!isCall) setHeader(all, 'Content-Length', String(bytes.length))
     this.cause = cause
