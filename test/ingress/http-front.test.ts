@@ -1,4 +1,5 @@
-import type { AddressInfo } from 'node:net'
+import { once } from 'node:events'
+import { type AddressInfo, connect } from 'node:net'
 import t from 'tap'
 import { bindTcp } from '../../lib/ingress/bind.js'
 import { Counters } from '../../lib/ingress/proxy/counters.js'
@@ -33,3 +34,15 @@ for (const [client, scheme, bytes, limits, counter] of [
     t.same(counters.metrics(), { [`skein_ingress_${counter}_total`]: 1 })
   })
 }
+
+t.test("a balancer's check that sends nothing is no failed handshake", async (t) => {
+  const [counters, none] = [new Counters(), () => undefined]
+  const front = new Front({ counters, certificateFor: none, certificateAt: none, isTrusted: () => false, serve: none })
+  const server = await bindTcp({ port: 0, protocol: 'tcp', address: '127.0.0.1' })
+  t.teardown(() => void server.close())
+  server.on('connection', (socket) => void front.accept(socket, 'https'))
+  const { port } = server.address() as AddressInfo
+  await once(connect(port, '127.0.0.1').end().resume(), 'close')
+  await sendRaw('127.0.0.1', port, 'this is not a TLS hello')
+  t.same(counters.metrics(), { skein_ingress_failed_handshakes_total: 1 })
+})

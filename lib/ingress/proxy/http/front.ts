@@ -182,8 +182,10 @@ export class Front {
       },
     })
     server.on('secureConnection', (socket) => this.#secured(socket.on('error', ignore)))
-    return server.on('tlsClientError', (_error, socket) => {
-      this.#world.counters.add('failed_handshakes')
+    return server.on('tlsClientError', ({ code }: NodeJS.ErrnoException, socket) => {
+      // A balancer's health check connects, and leaves without a handshake.
+      const isCheck = code === 'ECONNRESET' && !(socket as { servername?: unknown }).servername
+      if (!isCheck) this.#world.counters.add('failed_handshakes')
       socket.destroy()
     })
   }
