@@ -28,10 +28,10 @@ const heapFlag = '--min-semi-space-size=16'
 export function startProxy(identity: ProxyIdentity, peer: PeerCalls, { isKept = false } = {}): StartedProxy {
   const program = findProgram()
   if (program === undefined) return startInProcess(identity, peer)
-  // The app's preloads and inspector port are not for the proxy. Extra authorities would cost it 50 ms, and it verifies no server.
-  const { NODE_OPTIONS: _, NODE_EXTRA_CA_CERTS: __, ...env } = process.env
+  // The app's preloads and inspector port are not for the proxy. Extra authorities would cost it 50 ms, so forward auth reads them.
+  const { NODE_OPTIONS: _, NODE_EXTRA_CA_CERTS: authorities, ...env } = process.env
   const child = spawn(process.execPath, [heapFlag, program, JSON.stringify(identity)], {
-    env: { ...allocatorSettings, ...env },
+    env: { ...allocatorSettings, ...env, SKEIN_PROXY_CA_CERTS: authorities },
     stdio: ['ignore', 'ignore', isKept ? 'ignore' : 'inherit', 'ipc'],
     detached: isKept,
     serialization: 'advanced',
@@ -57,7 +57,7 @@ export function buildOf(identity: ProxyIdentity): string | undefined {
   const program = findProgram()
   if (program === undefined || process.platform !== 'linux') return undefined
   const rights = readFileSync('/proc/self/status', 'latin1').match(/^(?:Uid|Groups|CapEff|CapAmb):.*/gm)
-  const parts = [program, statSync(program).ctimeMs, process.version, identity, rights]
+  const parts = [program, statSync(program).ctimeMs, process.version, identity, rights, process.env.NODE_EXTRA_CA_CERTS]
   return createHash('sha256').update(JSON.stringify(parts)).update(readFileSync(program)).digest('hex')
 }
 

@@ -1,6 +1,9 @@
 import { once } from 'node:events'
 import { connect as connectHttp2 } from 'node:http2'
+import { createServer as createSecureServer } from 'node:https'
 import { createRequire } from 'node:module'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { brotliDecompressSync, createGunzip, gunzipSync } from 'node:zlib'
 import t from 'tap'
@@ -40,6 +43,14 @@ const task = {
   health: { tcp: {}, timeoutMs: 60_000, startPeriodMs: 120_000, startIntervalMs: 100 },
 }
 
+const authority = selfSigned('IP:127.0.0.1')
+process.env.NODE_EXTRA_CA_CERTS = join(t.testdir({ 'ca.pem': authority }), 'ca.pem')
+async function secureAuth(key: string) {
+  const server = createSecureServer({ key, cert: key }, (_request, response) => response.end()).unref()
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return { url: `https://127.0.0.1:${(server.address() as AddressInfo).port}` }
+}
+
 const [near, far, httpPort] = ['127.0.29.1', '127.0.29.2', await unusedPort()]
 const httpsPort = await unusedPort()
 const shared = { httpPort, httpsPort, logger: silentLogger }
@@ -75,6 +86,8 @@ const routes: Route[] = [
   },
   { host: 'lists.test', allow: ['127.0.30.0/24'], deny: ['127.0.30.9'] },
   { host: 'sso.test', forwardAuth },
+  { host: 'private.test', forwardAuth: await secureAuth(authority) },
+  { host: 'stranger.test', forwardAuth: await secureAuth(selfSigned('IP:127.0.0.1')) },
   { host: 'lost.test', forwardAuth: { url: 'http://nobody/verify' } },
   { host: 'outer.test', forwardAuth: { url: `http://${far}:${httpPort}/verify` } },
   { host: '*.moved.test', redirectTo: 'www.moved.test', responseHeaders: { 'X-Frame-Options': 'DENY' } },
@@ -184,6 +197,7 @@ t.test('forward auth passes on its refusal or its user, and fails closed', async
   t.same([seen.headers['x-user'], seen.headers['x-groups'], seen.headers['content-length']], ['ann', undefined, '4'])
   t.same([await upgrade('sso.test'), await upgrade('sso.test', { headers })], [302, 101])
   t.same([(await ask('outer.test')).status, (await ask('outer.test', '/', headers)).status], [302, 200])
+  t.same([(await ask('private.test')).status, (await ask('stranger.test')).status], [200, 503])
   t.equal((await ask('lost.test', '/', headers)).status, 503)
   t.match((await a.why(url('lost.test'), { address: far })).broken, { step: 'option', text: /no service has that name/ })
   t.equal((await a.why(url('sso.test'), { address: far })).broken, undefined)

@@ -1,7 +1,9 @@
 /** Asks an authentication service about each request. Any answer other than 2xx goes to the client instead. */
 import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
 import { type IncomingMessage, type OutgoingHttpHeaders, type RequestOptions, request } from 'node:http'
 import type { Socket } from 'node:net'
+import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls'
 import { messageOf } from '../../../../base/errors.js'
 import { type Catalog, namesOn, portByNumber } from '../../../../discovery/index.js'
 import type { CatalogService } from '../../../../model/catalog.js'
@@ -29,6 +31,8 @@ const marker = 'x-skein-forward-auth'
 /** Authentication services prefer these to the proxy's headers, so a client could pass for another request. */
 const misleading = /^x[-_](?:original|rewrite)[-_]/i
 const ofProxy = /^(?:x-forwarded-(?:for|proto|host|port|prefix)|x-real-ip|x-request-id|forwarded)$/i
+
+let trusted: ReturnType<typeof extraTrust> | undefined
 
 export function forwardAuth({ forwardAuth: given }: RouteOptions, service: CatalogService, world: World): Step | undefined {
   if (given === undefined) return undefined
@@ -126,13 +130,25 @@ export function findService(catalog: Catalog, asker: CatalogService, name: strin
 
 async function askOutside(url: URL, options: RequestOptions, { namespace }: CatalogService): Promise<Verdict> {
   if (namespace !== undefined) throw new Error(`${url.host} is not a service of namespace ${namespace}`)
-  const send = url.protocol === 'https:' ? (await import('node:https')).request : request
-  const first = send(url, options)
+  const [send, trust] = url.protocol === 'https:' ? [(await import('node:https')).request, await extraTrust()] : [request, {}]
+  const first = send(url, { ...options, ...trust })
   // The server may have closed the kept connection just now.
   return await verdictOf(first).catch((error: unknown) => {
     if (!first.reusedSocket) throw error
-    return verdictOf(send(url, { ...options, agent: false }))
+    return verdictOf(send(url, { ...options, ...trust, agent: false }))
   })
+}
+
+/** Adds the authorities of the peer's `NODE_EXTRA_CA_CERTS`. As in Node, a file that cannot be read adds none. */
+function extraTrust(): Promise<{ readonly secureContext?: SecureContext }> {
+  const file = process.env.SKEIN_PROXY_CA_CERTS
+  trusted ??= file
+    ? readFile(file, 'utf8').then(
+        (extra) => ({ secureContext: createSecureContext({ ca: [...rootCertificates, extra] }) }),
+        () => ({}),
+      )
+    : Promise.resolve({})
+  return trusted
 }
 
 async function verdictOf(outgoing: ReturnType<typeof request>): Promise<Verdict> {
