@@ -21,6 +21,12 @@ t.test('lines go to the stream they were written to, in a pipe as the task wrote
   t.equal(made.err(), 'other@w1 | oh\u001b[31m no\n')
 })
 
+t.test('an access log goes to stdout as a whole', async (t) => {
+  const made = world()
+  t.equal(await run(made, 'service logs web --access'), 0)
+  t.same([made.out(), made.err()], ['web.1@m1 | hello\nother@w1 | oh\u001b[31m no\n', ''])
+})
+
 t.test('a pipe gets bytes that are not UTF-8, and a line that was cut in one piece', async (t) => {
   const made = world()
   const written: (string | Uint8Array)[] = []

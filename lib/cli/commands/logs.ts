@@ -15,6 +15,7 @@ export interface LogFlags {
   readonly tail?: number
   readonly since?: string
   readonly timestamps?: boolean
+  readonly access?: boolean
 }
 
 export function addLogOptions(command: Command): Command {
@@ -52,7 +53,9 @@ export async function printLogs(
         continue
       }
       const time = flags.timestamps === true ? `${line.at.toISOString()} ` : ''
-      if (isForPeople) printer.print(`${time}${nameOf(line.task)}@${line.node} | `, line)
+      // A pipe or a file must also get the requests that failed.
+      const shown: LogLine = flags.access === true ? { ...line, stream: 'stdout' } : line
+      if (isForPeople) printer.print(`${time}${nameOf(line.task)}@${line.node} | `, shown)
       else output.line(line, '')
       // Respect backpressure: a pager such as `less` may stop reading for a long time.
       await abortable(output.ready(), signal, 'logs')
