@@ -141,6 +141,7 @@ function accepted({
   configs,
   networks,
   leftOut,
+  routedByLabels,
   findings,
   lines,
   named,
@@ -164,6 +165,7 @@ function accepted({
     configs: heads(configs),
     networks,
     leftOut,
+    ...(routedByLabels && { routedByLabels }),
     notHonoured,
     warnings,
   }

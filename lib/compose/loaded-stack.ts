@@ -43,6 +43,8 @@ export interface Stack {
   readonly paths?: readonly StackPath[]
   /** The stack's own files and those of its secrets. `x-skein-files` does not send them. */
   readonly withheld?: readonly string[]
+  /** The cluster names of services whose routes come from Traefik's labels. */
+  readonly routedByLabels?: readonly string[]
   /** The secrets that the stack defines, without external ones. */
   readonly secrets: readonly StackConfig[]
   /** The configs that the stack defines, without external ones. */

@@ -35,6 +35,7 @@ export interface ParsedStack {
   readonly services: readonly ServiceSpec[]
   readonly builds: readonly StackBuild[]
   readonly paths?: readonly StackPath[]
+  readonly routedByLabels?: readonly string[]
   readonly secrets: readonly DesiredPayload[]
   readonly configs: readonly DesiredPayload[]
   readonly networks: readonly StackNetwork[]
@@ -57,7 +58,7 @@ export interface ParsedStack {
 export function parseStack(
   text: string,
   { stack, dir, env }: ServiceContext,
-): Omit<ParsedStack, 'name' | 'source' | 'paths' | 'leftOut' | 'lines' | 'findings'> & {
+): Omit<ParsedStack, 'name' | 'source' | 'paths' | 'routedByLabels' | 'leftOut' | 'lines' | 'findings'> & {
   readonly findings: Omit<Findings, 'budget'>
 } {
   const contents = new Contents()
@@ -206,7 +207,7 @@ function readServices(
   field: Field,
   context: FileContext,
   findings: Findings,
-): Pick<ParsedStack, 'services' | 'builds' | 'paths' | 'secrets'> {
+): Pick<ParsedStack, 'services' | 'builds' | 'paths' | 'routedByLabels' | 'secrets'> {
   if (field.source.kind !== 'map') return wrong(field, 'a map of services', findings) ?? { services: [], builds: [], secrets: [] }
   const { entries } = field.source
   const driverOf = driverChooser(
@@ -220,12 +221,14 @@ function readServices(
   const middlewares = new Middlewares(read, context, findings)
   const names = new Set<string>()
   const paths: StackPath[] = []
+  const routedByLabels: string[] = []
   const services = withRelations(read, findings).map((service) => {
     const { own, name } = service
     const spec = specOf(service, context, middlewares, own)
     checkSpec(spec, service.field, own, [...own.problems])
     if (names.has(name)) refuse(service.field, `another service is called ${name} in the cluster; rename one of them`, own)
     names.add(name)
+    if (spec.routes !== undefined && service.given['x-skein-routes'] === undefined) routedByLabels.push(name)
     paths.push(...pathsOf(service, spec.task.mounts ?? [], context, own))
     for (const problem of own.problems) findings.problems.push(problem)
     return spec
@@ -239,5 +242,5 @@ function readServices(
   })
   const used = new Set(services.flatMap(({ routes }) => secretsOfRoutes(routes)))
   const secrets = [...middlewares.secrets.values()].filter(({ name }) => used.has(name))
-  return { services, builds, secrets, ...(paths.length > 0 && { paths }) }
+  return { services, builds, secrets, ...(paths.length > 0 && { paths }), ...(routedByLabels.length > 0 && { routedByLabels }) }
 }

@@ -21,11 +21,15 @@ export interface Middleware {
   readonly options: RouteOptions
   /** Why no route may be made for a router that uses it. */
   readonly obstacle?: string
+  /** The names of a chain's middlewares. */
+  readonly members?: readonly string[]
 }
 
 const definition = /^traefik\.http\.middlewares\.([^.]+)\.(.+)$/
 const optionsSchema = schemaOf(routeOptionFields)
 const secretNameMax = 64
+/** Chains may name each other, so their members multiply or form a circle. */
+const chainedMax = 64
 
 export class Middlewares {
   /** The secrets that hold the users of `basicauth.users`, by name. */
@@ -53,8 +57,21 @@ export class Middlewares {
     }
   }
 
+  /** The middlewares that a label names, in their order, with the members of each chain in its place. */
+  listed(label: Label | undefined, service: FileService): readonly Middleware[] {
+    let chained = 0
+    const expand = (name: string): readonly Middleware[] => {
+      const middleware = this.#find(name, service)
+      if (middleware.members === undefined) return [middleware]
+      chained += middleware.members.length
+      if (chained <= chainedMax) return middleware.members.flatMap(expand)
+      return [unusable(`the chain ${name} contains itself, or the router's chains have more than ${chainedMax} members`)]
+    }
+    return itemsOf(label).flatMap(expand)
+  }
+
   /** Labels define the middlewares of Docker's providers only. `auth@file` is another middleware than the labels' `auth`. */
-  find(written: string, { key }: FileService): Middleware {
+  #find(written: string, { key }: FileService): Middleware {
     const name = written.toLowerCase().replace(/@(?:docker|swarm)$/, '')
     const own = this.#definitions.get(name)?.get(key)
     const found = own === undefined ? (this.#found.get(name) ?? this.#shared(name)) : this.#middleware(name, own)
@@ -95,7 +112,7 @@ export class Middlewares {
       return unusable(`the middleware ${name} cannot be used (${fault})`)
     }
     for (const label of settings.unread.values()) report(label.place, 'routes do not use this Traefik label', this.#findings)
-    return { labels, options }
+    return { labels, options, ...(kindName === 'chain' && { members: settings.list('middlewares') ?? [] }) }
   }
 
   /** A spec names a secret, so the users in a label become a secret of the stack. */

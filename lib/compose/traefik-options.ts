@@ -77,6 +77,14 @@ export const middlewareKinds: Readonly<Record<string, Kind>> = {
     },
     harmless: anything,
   },
+  // `traefik-middlewares` reads the members.
+  chain: {
+    read(settings) {
+      settings.label('middlewares')
+      return {}
+    },
+    harmless: /^$/,
+  },
   stripprefixregex: { read: () => ({}), harmless: anything },
   retry: { read: () => ({}), harmless: anything },
   ipallowlist: addressList,

@@ -3,7 +3,7 @@ import { hostPatterns, isBelow, pathForm, type Route, routeKey, sharesHost } fro
 import { isGuarded, type RouteOptions } from '../model/route-options.js'
 import { OverBudget } from './budget.js'
 import type { Place } from './note.js'
-import { type Findings, refuse, report, warn, withhold } from './notes.js'
+import { type Findings, noFindings, refuse, report, warn, withhold } from './notes.js'
 import { defined, unlessEmpty } from './readers.js'
 import type { FileService } from './service.js'
 import { isOff, itemsOf, type Label, type Labels, labelsOf, parseRule } from './traefik-labels.js'
@@ -59,17 +59,24 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
   // Traefik's own labels describe its dashboard, which it serves itself.
   if (/(?:^|\/)traefik(?:[:@]|$)/.test(service.given.image ?? '')) return undefined
   const names = [...new Set([...labels.keys()].flatMap((name) => routerLabel.exec(name)?.[1] ?? []))]
-  const used = (router: string) => itemsOf(labels.get(`${router}.middlewares`)).map((name) => middlewares.find(name, service))
+  const used = (router: string) => middlewares.listed(labels.get(`${router}.middlewares`), service)
+  const read = (notes: Findings): readonly Router[] => {
+    const reading = { labels, findings: notes, used, count: counter() }
+    return withGuardsInherited(withRedirectsRestricted(names.map((name) => readRouter(service, name, reading))))
+  }
   // One unknown guard stops all routes of the service, because another router may cover the same requests.
   for (const name of names) {
     const [uses, obstacle] = [labels.get(`${name}.middlewares`), used(name).find((each) => each.obstacle)?.obstacle]
-    if (uses && obstacle) return report(uses.place, `no routes are made, because ${obstacle}; write \`x-skein-routes\``, findings)
+    if (uses === undefined || obstacle === undefined) continue
+    const { all } = merged(read(noFindings()))
+    const words = `no routes are made, because ${obstacle}; write \`x-skein-routes\``
+    withhold(uses.place, words, { keys: all.map(routeKey), routes: all }, findings)
+    return undefined
   }
   for (const [name, { place, value }] of labels)
     if (!portLabel.test(name) && !otherKnownLabel.test(name) && !isKnownMiddleware(name) && !knownScheme.test(`${name}=${value}`))
       report(place, 'routes do not use this Traefik label; see `x-skein-routes`', findings)
-  const reading = { labels, findings, used, count: counter() }
-  const routers = withGuardsInherited(withRedirectsRestricted(names.map((name) => readRouter(service, name, reading))))
+  const routers = read(findings)
   const { all, conflicts } = merged(routers)
   const withheld = new Set<string>()
   for (const { restriction, routes } of [...routers, ...conflicts]) {

@@ -88,6 +88,26 @@ t.test('below level 5, a file with tmpfs options or a CDI name deploys as in rel
   t.match(world.err(), /s_gpu is deployed without the tmpfs options exec of \/x, the CDI devices \S+ that needs level 5/)
 })
 
+t.test("below level 5, Traefik's labels give the routes of release 0.4.0", async (t) => {
+  const labelled = (host: string, middleware: string) => {
+    const labels = [`routers.r.rule=Host("${host}")`, 'routers.r.middlewares=m', `middlewares.m.${middleware}`]
+    return { command: 'x', deploy: { labels: labels.map((each) => `traefik.http.${each}`) } }
+  }
+  const services = { open: labelled('a.test', 'compress=true'), shut: labelled('b.test', 'ipallowlist.sourcerange=::1') }
+  const own = { services: { open: { ...services.open, 'x-skein-routes': [{ compress: true }] } } }
+  const world = fakeWorld({ cwd: t.testdir({ file: JSON.stringify({ services }), own: JSON.stringify(own) }) })
+  world.state.status = { ...world.state.status, level: 4 }
+  world.state.nodes = [fakeNode('m1')]
+  t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
+  const routes = Object.fromEntries(world.state.services.map(({ name, spec }) => [name, spec.routes]))
+  t.strictSame(routes, { s_open: [{ host: 'a.test' }], s_shut: undefined })
+  t.match(
+    world.err(),
+    /s_open is deployed without the route option compress: that needs level 5.*s_shut is deployed without routes/s,
+  )
+  t.equal(await run(world, 'stack deploy -c own s'), 1, 'an option in x-skein-routes is never dropped')
+})
+
 t.test('a deploy names the services that a node without rights will not find', async (t) => {
   const file =
     'services: {web: {image: a, volumes: [./a:/a]}, db: {image: b}, alone: {image: c, networks: [other]}}\nnetworks: {other: }'

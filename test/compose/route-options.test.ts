@@ -131,6 +131,18 @@ t.test("Traefik's middlewares and sticky cookies become options", async (t) => {
   t.match(using('headers.customresponseheaders.a=b\nc').findings.problems, [{ why: /line break/ }])
 })
 
+t.test('a chain counts as its members, in their order', async (t) => {
+  const members = ['m2.chain.middlewares=m4@docker', 'm3.stripprefix.prefixes=/a', 'm4.ipallowlist.sourcerange=::1']
+  const chained = (more: string) =>
+    labelled(['r.rule=PathPrefix("/a")', 'r.middlewares=m', 'm.chain.middlewares=m2, m3, m5', ...members, more])
+  const { routes, findings } = chained('m5.compress=true')
+  t.same(
+    [routes, findings.notHonoured],
+    [[{ path: '/a', allow: ['::1'], compress: true, guardPrefix: true, stripPath: true }], []],
+  )
+  t.equal(chained('m5.digestauth.users=a:b:c').routes, undefined)
+})
+
 t.test('a middleware of another service counts, and its users become a secret', async (t) => {
   const defining = (...labels: string[]) => ({
     image: 'traefik:v3',
@@ -149,6 +161,8 @@ t.test('a guard that cannot be honoured in full gives no route', async (t) => {
   for (const settings of [
     ['digestauth.users=a:b:c'],
     ['chain.middlewares=other'],
+    ['chain.middlewares=m'],
+    ['chain.middlewares=m,m,m'],
     ['constructor.a=b'],
     ['ratelimit.average=1'],
     ['headers.allowedhosts=a.test'],

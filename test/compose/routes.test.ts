@@ -123,6 +123,7 @@ t.test('a deploy that would close a serving route is refused with the routes tha
   const routes = () => world.state.services.find(({ name }) => name === 's_web')?.spec.routes
   const vpn = `${router}.entrypoints=vpn`
   t.equal(await deploy(world, `${router}.entrypoints=web`), 0)
+  t.equal(await deploy(world, `${router}.middlewares=unknown`), 1)
   t.equal(await deploy(world, vpn), 1)
   const [, remedy] = /a\.test\/ is served now.*?`(x-skein-routes: [^`]+)`/.exec(world.err()) ?? []
   t.equal(await deploy(world, vpn, remedy), 0, world.err())

@@ -5,11 +5,14 @@ import { SkeinError } from '../../base/errors.js'
 import { type DeployPlan, deployPlan } from '../../compose/deploy-plan.js'
 import { withGenerations } from '../../compose/generations.js'
 import type { Stack } from '../../compose/loaded-stack.js'
+import { defined } from '../../compose/readers.js'
 import { inStartOrder } from '../../compose/relations.js'
 import { refuseLostRoutes } from '../../compose/withheld-routes.js'
 import type { Service } from '../../contract/service-state.js'
+import type { Route } from '../../model/http-route.js'
 import { findLevel } from '../../model/level.js'
 import { newServiceSpec } from '../../model/new-spec.js'
+import { isGuarded } from '../../model/route-options.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { levelOfSpec, newestFieldOf } from '../../model/spec-level.js'
 import type { StackFiles } from '../files/stack-files.js'
@@ -53,7 +56,7 @@ export async function prepareDeploy(flow: Workflow, given: Stack, { prune, build
     given,
     current.map(({ spec }) => spec),
   )
-  const specs = (await withinLevel(flow, await withExternalVolumes(flow, inStartOrder(files.services), current)))
+  const specs = (await withinLevel(flow, given, await withExternalVolumes(flow, inStartOrder(files.services), current)))
     .map((spec) => (namespace === undefined ? spec : withDataInVolumes(flow, given, spec, current)))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
@@ -82,7 +85,11 @@ function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service
 }
 
 /** During an upgrade, a stack file of an earlier release deploys as it did: without the keys that the release ignored. */
-async function withinLevel(flow: Workflow, specs: readonly ServiceSpec[]): Promise<readonly ServiceSpec[]> {
+async function withinLevel(
+  flow: Workflow,
+  { routedByLabels }: Stack,
+  specs: readonly ServiceSpec[],
+): Promise<readonly ServiceSpec[]> {
   if (specs.every((spec) => levelOfSpec(spec) === 1)) return specs
   const { cluster } = flow
   const { level = 1 } = await cluster.clusterStatus(flow.call)
@@ -93,7 +100,9 @@ async function withinLevel(flow: Workflow, specs: readonly ServiceSpec[]): Promi
   const needing = (needed: number): string => `level ${needed}, and the cluster is at level ${level} (skein level show)`
   return specs.map((given) => {
     if (levelOfSpec(given) <= level) return given
-    const { spec, without } = withoutEngineExtras(given)
+    const labelled = routedByLabels?.includes(given.name) ? withoutRouteOptions(given) : { spec: given, without: [] }
+    const { spec, without: extras } = withoutEngineExtras(labelled.spec)
+    const without = [...labelled.without, ...extras]
     if (levelOfSpec(spec) <= level) {
       flow.note('level', `${spec.name} is deployed without ${without.join(', ')}: that needs ${needing(levelOfSpec(given))}`)
       return spec
@@ -119,6 +128,17 @@ async function withinLevel(flow: Workflow, specs: readonly ServiceSpec[]): Promi
     flow.note('level', `${spec.name} is deployed without ${keys.join(', ')}: that needs ${needs}`)
     return older
   })
+}
+
+/** Release 0.4.0 made routes without options of Traefik's labels, and no routes for a service with a guard. */
+function withoutRouteOptions({ routes = [], ...spec }: ServiceSpec): {
+  readonly spec: ServiceSpec
+  readonly without: readonly string[]
+} {
+  if (routes.some(isGuarded)) return { spec, without: ["routes, because Traefik's labels guard them"] }
+  const older = routes.map(({ host, path, port, stripPath, tls }) => defined({ host, path, port, stripPath, tls }))
+  const options = new Set(routes.flatMap((route, at) => Object.keys(route).filter((key) => !(key in (older[at] as Route)))))
+  return { spec: { ...spec, routes: older }, without: [...options].map((option) => `the route option ${option}`) }
 }
 
 /** The spec that release 0.4.0 made of the same file. That release reported tmpfs options and CDI names, and left them out. */
