@@ -17,7 +17,7 @@ export function grpcFailure(status: number, message: string): string[] {
     'grpc-status',
     String(codes[status] ?? (status < 400 ? unauthenticated : unavailable)),
     'grpc-message',
-    encodeURIComponent(text),
+    encodeURI(text),
   ]
 }
 
