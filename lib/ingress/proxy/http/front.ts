@@ -71,6 +71,7 @@ export class Front {
         this.#proxied.set(key, origin)
         socket.on('close', () => this.#proxied.get(key) === origin && this.#proxied.delete(key))
       }
+      socket.allowHalfOpen = false // a client that ends during its handshake has left
       this.#tlsServerFor(socket).emit('connection', socket)
       return
     }
@@ -191,6 +192,7 @@ export class Front {
   }
 
   #secured(socket: TLSSocket): void {
+    socket.allowHalfOpen = true
     const { servername } = socket as { servername?: unknown }
     const origin = this.#proxied.get(keyOf(socket)) ?? this.#originOf(socket, 'https')
     if (socket.alpnProtocol !== 'h2') this.#parse(socket, origin)
