@@ -1,7 +1,7 @@
 // Runs the checks and tests of a suite, and ends with the true count: `N passed, N failed[, N skipped]`. Paths select single test files.
 // `--suite NAME` runs a suite of scripts/test/suites.mjs. `--times` prints the time of each file as it ends.
 // `--all-seeds` plays every seed of the two longest simulations, and not only the first tenth.
-// `--node VERSION`, which may be repeated, also runs the pure tests on that version of Node.
+// `--node VERSION`, which may be repeated, also runs the pure tests, and those of `onEachNode`, on that version of Node.
 // `--engine DIR` also runs the drill, and again the tests of images, builds and names, with the `dockerd` in DIR. See scripts/unpack-engine.sh.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
 import { readdirSync } from 'node:fs'
@@ -13,7 +13,18 @@ import { endAllContained, startContained } from './test/contained.mjs'
 import { runInLanes } from './test/lanes.mjs'
 import { installNode } from './test/node-versions.mjs'
 import { Progress } from './test/progress.mjs'
-import { batchOf, crowded, isInSuite, kindOf, longest, moreSeeds, onEachEngine, solitary, suites } from './test/suites.mjs'
+import {
+  batchOf,
+  crowded,
+  isInSuite,
+  kindOf,
+  longest,
+  moreSeeds,
+  onEachEngine,
+  onEachNode,
+  solitary,
+  suites,
+} from './test/suites.mjs'
 import { runTapFile } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -82,10 +93,10 @@ async function runTests() {
     ...batches(together).map((batch) => testJob(batch)),
     ...batches(again).map((batch) => testJob(batch, { engine: otherEngine, label: 'second engine: ' })),
   ].sort((one, other) => rankOf(one.name) - rankOf(other.name))
-  const pure = batches(together.filter((name) => isInSuite('quick', name)))
-  for (const version of pure.length > 0 ? values.node : []) {
+  const portable = batches(together.filter((name) => isInSuite('quick', name) || onEachNode.includes(name)))
+  for (const version of portable.length > 0 ? values.node : []) {
     const node = otherNode(version)
-    jobs.push(...pure.map((batch) => testJob(batch, { node, label: `node ${version}: ` })))
+    jobs.push(...portable.map((batch) => testJob(batch, { node, label: `node ${version}: ` })))
   }
   const last = batches(names.filter((name) => solitary.includes(name)))
   progress.total = progress.seconds.size + jobs.length + last.length

@@ -150,6 +150,9 @@ export const onEachEngine = [
   'system/travel',
 ]
 
+/** These files run on other versions of Node too, as the pure ones do. They depend on Node's native handles and its HTTP/2. */
+export const onEachNode = ['cluster/http2', 'cluster/kept-proxy']
+
 /** These files judge times on a whole cluster, so nothing runs beside them. They run last, and may take longer than others. */
 export const solitary = ['drill/drill']
 
