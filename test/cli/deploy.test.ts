@@ -103,7 +103,7 @@ t.test("below level 5, Traefik's labels give the routes of release 0.4.0", async
   t.strictSame(routes, { s_open: [{ host: 'a.test' }], s_shut: undefined })
   t.match(
     world.err(),
-    /s_open is deployed without the route option compress: that needs level 5.*s_shut is deployed without routes/s,
+    /s_open is deployed without the route options compress: that needs level 5.*s_shut is deployed without routes/s,
   )
   t.equal(await run(world, 'stack deploy -c own s'), 1, 'an option in x-skein-routes is never dropped')
 })

@@ -35,13 +35,17 @@ for (const [client, scheme, bytes, limits, counter] of [
   })
 }
 
-t.test("a balancer's check that sends nothing is no failed handshake", async (t) => {
+t.test("a balancer's check is no failed handshake", async (t) => {
   const [counters, none] = [new Counters(), () => undefined]
   const front = new Front({ counters, certificateFor: none, certificateAt: none, isTrusted: () => false, serve: none })
   const server = await bindTcp({ port: 0, protocol: 'tcp', address: '127.0.0.1' })
   t.teardown(() => void server.close())
-  server.on('connection', (socket) => void front.accept(socket, 'https'))
   const { port } = server.address() as AddressInfo
+  const check = connect(port, '127.0.0.1')
+  check.write('PROXY UNKNOWN\r\n', () => check.resetAndDestroy())
+  const [[reset]] = await Promise.all([once(server, 'connection'), once(check, 'close')])
+  await front.accept(reset.on('error', none), 'https')
+  server.on('connection', (socket) => void front.accept(socket, 'https'))
   await once(connect(port, '127.0.0.1').end().resume(), 'close')
   await sendRaw('127.0.0.1', port, 'this is not a TLS hello')
   t.same(counters.metrics(), { skein_ingress_failed_handshakes_total: 1 })

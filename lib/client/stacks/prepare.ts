@@ -138,7 +138,7 @@ function withoutRouteOptions({ routes = [], ...spec }: ServiceSpec): {
   if (routes.some(isGuarded)) return { spec, without: ["routes, because Traefik's labels guard them"] }
   const older = routes.map(({ host, path, port, stripPath, tls }) => defined({ host, path, port, stripPath, tls }))
   const options = new Set(routes.flatMap((route, at) => Object.keys(route).filter((key) => !(key in (older[at] as Route)))))
-  return { spec: { ...spec, routes: older }, without: [...options].map((option) => `the route option ${option}`) }
+  return { spec: { ...spec, routes: older }, without: options.size === 0 ? [] : [`the route options ${[...options].join(', ')}`] }
 }
 
 /** The spec that release 0.4.0 made of the same file. That release reported tmpfs options and CDI names, and left them out. */

@@ -62,6 +62,8 @@ export class Front {
   }
 
   async accept(socket: Socket, scheme: Origin['scheme']): Promise<void> {
+    // A client that has reset its connection has no address. HAProxy's health check does so, right after its PROXY header.
+    if (socket.remoteAddress === undefined) return void socket.destroy()
     const direct = this.#originOf(socket, scheme)
     const origin = direct.isTrusted ? await this.#readProxyHeader(socket, direct) : direct
     if (origin === undefined) return

@@ -13,12 +13,7 @@ export function isGrpc(contentType: string | undefined): boolean {
 /** The fields that end a call which the proxy would answer with this status. */
 export function grpcFailure(status: number, message: string): string[] {
   const text = message.trim().slice(0, 200).toWellFormed()
-  return [
-    'grpc-status',
-    String(codes[status] ?? (status < 400 ? unauthenticated : unavailable)),
-    'grpc-message',
-    encodeURI(text),
-  ]
+  return ['grpc-status', String(codes[status] ?? (status < 400 ? unauthenticated : unavailable)), 'grpc-message', encodeURI(text)]
 }
 
 /** A gRPC client follows no redirect, so its error names the target. */
