@@ -183,11 +183,29 @@ t.test('a proxy counts by version, and begins again with the next deploy', async
   const world = worldWith({}).deploy('v2').run()
   const catalog = catalogOf(world)
   const counter = new CanaryCounter(catalog, 'one')
-  for (const { id } of catalog.ready(world.id)) for (const status of [200, 404, 504]) counter.answered(id, status)
+  for (const { id } of catalog.ready(world.id)) for (const status of [200, 404, 504]) counter.answered(id, { status })
   counter.refused(catalog.ready(world.id).find(({ canary }) => canary)?.id ?? '')
   t.has(counter.reports(), [{ canary: { requests: 4, errors: 2 }, old: { requests: 9, errors: 3 } }])
   catalog.apply(catalogOf(world.deploy('v3')).snapshot())
   t.same(counter.reports(), [])
+})
+
+t.test('a request that fails without a 5xx status is an error too', async (t) => {
+  const world = worldWith({}).deploy('v2').run()
+  const catalog = catalogOf(world)
+  const task = catalog.ready(world.id).find(({ canary }) => canary)?.id ?? ''
+  for (const [outcome, counted] of [
+    [{ status: 200, isBrokenOff: true }, { requests: 1, errors: 1 }],
+    [{ status: 200, grpcStatus: 13 }, { requests: 1, errors: 1 }],
+    [{ status: 200, grpcStatus: 5 }, { requests: 1, errors: 0 }],
+    [{ status: 200, durationMs: 60_000 }, { requests: 1, errors: 0 }],
+    [{ status: 499, durationMs: 5_000 }, { requests: 1, errors: 1 }],
+    [{ status: 499, durationMs: 4_999 }, undefined],
+  ] as const) {
+    const counter = new CanaryCounter(catalog, 'one')
+    counter.answered(task, outcome)
+    t.same(counter.reports()[0]?.canary, counted, JSON.stringify(outcome))
+  }
 })
 
 t.test('a canary or a ready check that cannot work is refused', async (t) => {

@@ -177,7 +177,7 @@ export class HttpRoutes implements ProxyPart {
   /** Called once for every request, at its end. */
   readonly #ended = (visit: Visit): void => {
     this.#trace.record(visit)
-    if (visit.task !== undefined && visit.status !== 499) this.#context.dialer.canaries.answered(visit.task, visit.status)
+    if (visit.task !== undefined) this.#context.dialer.canaries.answered(visit.task, visit)
   }
 
   /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */
