@@ -72,6 +72,8 @@ export interface Endpoint {
   readonly state: 'ready' | 'draining'
   /** Whether the endpoint may get new connections: it is ready, and the membership protocol considers its node alive. */
   readonly eligible: boolean
+  /** The task is a canary with a share of 0 percent, so the endpoint is not eligible. */
+  readonly withheld?: true
   /** The addresses given to `peer.announce`. Such an endpoint has no task: `task` is `name@node`, and `slot` is 0. */
   readonly announced?: Readonly<Record<string, string>>
   /** The task's last health probe failed. The endpoint is then eligible only while no task of its service is healthy. */

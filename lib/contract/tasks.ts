@@ -52,6 +52,8 @@ export interface Task extends Meta {
   readonly suspended?: true
   /** Only for a starting or running task with a ready check: whether it passes. If not, `why` has the reason. */
   readonly ready?: boolean
+  /** The task runs the new version of a canary that awaits its promotion. */
+  readonly canary?: true
 }
 
 /** Explains a task's state in one line. For a pending task, `placement` counts nodes per reason, summing to `evaluated`. */

@@ -37,7 +37,9 @@ export function endpointsOf(
     if (task === undefined || !isAskedFor(filter, task.service, row)) continue
     const key = endpointKey(row.owner, row.task)
     const published = catalog?.service(task.service)?.ports.filter((port) => port.published !== undefined) ?? []
-    const endpoint = merged(found.get(key), row, task, isUsable(row) && !catalog?.task(row.task)?.isWithheld)
+    const endpoint = catalog?.task(row.task)?.isWithheld
+      ? ({ ...merged(found.get(key), row, task, false), withheld: true } as const)
+      : merged(found.get(key), row, task, isUsable(row))
     found.set(key, published.length === 0 ? endpoint : { ...endpoint, published })
   }
   return withoutFailing([...found.values()]).sort(byServiceAndSlot)

@@ -109,7 +109,9 @@ t.test('a manual canary ends the deploy with 4, also for a service that depends 
     async () => ((await a.services.get('shop_web')).rollout?.canary?.counts?.old.requests ?? 0) >= 30,
   )
   t.has(await skein('service scale shop_web=3'), { code: 0 })
-  t.has(await skein('rollout promote shop_web'), { code: 0 })
+  const promotion = await skein('rollout promote shop_web')
+  t.equal(promotion.code, 0)
+  t.notMatch(promotion.text, 'held up: promoted')
   t.same(await answers(6), { v2: 6 })
   t.has(await skein('rollout status --wait shop_worker'), { code: 0 })
   t.has(await skein('stack rollback shop'), { code: 0 }, 'a rollback has no canary')
@@ -131,6 +133,11 @@ t.test('a canary that fails a third of its requests is rolled back', slow, async
 t.test('blue/green gives the new version no request, and an abort ends it', slow, async (t) => {
   t.has(await skein('service update shop_web --env-add RELEASE=v3 --canary-percent 0 --canary-replicas all'), { code: 4 })
   t.same(await answers(10), { v1: 10 })
+  t.equal((await skein('service ps shop_web')).text.match(/ canary$/gm)?.length, 2)
+  await eventually(
+    'the endpoints say so',
+    async () => (await skein('service endpoints shop_web')).text.match(/withheld/g)?.length === 2,
+  )
   t.equal(a.endpoints.list({ service: 'shop_web' }).filter(({ eligible }) => eligible).length, 2)
   await t.rejects(a.services.wait([await a.services.get('shop_web')]), {
     code: 'ERR_SKEIN_UPDATE_PAUSED',

@@ -136,6 +136,13 @@ async function inspect(session: Session, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
+function endpointStateText({ state, eligible, failing, withheld }: Endpoint): string {
+  if (state !== 'ready') return `○ ${state}`
+  if (failing) return '○ failing'
+  if (withheld) return '○ withheld'
+  return eligible ? '✔ ready' : '○ away'
+}
+
 function endpointColumns(nodes: readonly Node[]): readonly Column<Endpoint>[] {
   const nodeNames = new Map(nodes.map(({ id, name }) => [id, name]))
   return [
@@ -148,8 +155,7 @@ function endpointColumns(nodes: readonly Node[]): readonly Column<Endpoint>[] {
     { head: 'NETWORKS', text: ({ networks }) => networks.join(' ') },
     {
       head: 'STATE',
-      text: ({ state, eligible, failing }) =>
-        failing && state === 'ready' ? '○ failing' : eligible ? '✔ ready' : `○ ${state === 'ready' ? 'away' : state}`,
+      text: endpointStateText,
       tone: ({ eligible }) => (eligible ? 'good' : 'waiting'),
     },
   ]

@@ -45,9 +45,10 @@ export function taskColumns(nowMs: number, tasks: readonly Task[]): readonly Col
   ]
 }
 
-function whyOf({ why: reason, observed, away, ready }: Task): string {
-  if (away) return 'its node is down'
-  return observed === 'running' && ready !== false ? '' : reason
+function whyOf({ why: reason, observed, away, ready, canary }: Task): string {
+  const why = away ? 'its node is down' : observed === 'running' && ready !== false ? '' : reason
+  if (!canary) return why
+  return why === '' ? 'canary' : `canary; ${why}`
 }
 
 /** By service, then slot, the newest attempt first. */

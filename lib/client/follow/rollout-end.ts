@@ -60,7 +60,8 @@ export function outlookInRollout({ rollout, why }: Service, outlook: Outlook, mo
     progress: {
       ...progress,
       ...(rollout.rollback && { phase: 'rolling-back' }),
-      ...(rollout.reason && { reason: rollout.reason }),
+      // The reason for a promotion holds nothing up.
+      ...(rollout.reason && rollout.reason !== rollout.canary?.reason && { reason: rollout.reason }),
     },
     isReached: isReached && monitorMs !== undefined && !isHeldBack({ rollout }) && !rollout.rollback?.isAutomatic,
   }

@@ -7,6 +7,7 @@ import { homeOf, type Principal } from '../../contract/principal.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import type { KeyObject } from '../../contract/watch.js'
+import { openCanaryOf } from '../../model/canary.js'
 import { driverTroubles } from '../../model/driver-status.js'
 import { isUnready } from '../../model/health.js'
 import type { KeyValue } from '../../model/kv.js'
@@ -91,7 +92,15 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     away: isAway(view, task) || isLeftBehind(view, task),
     ...(isSuspended(view, task) && { suspended: true }),
     ...readyOf(view, task),
+    ...(isCanary(view, task) && { canary: true }),
   }
+}
+
+function isCanary(view: View, task: TaskRecord): boolean {
+  const service = view.service(task.service)
+  const canary = service && openCanaryOf(service)
+  if (canary === undefined || isTerminal(task.observed) || rank(task.desired) > rank('running')) return false
+  return task.specVersion >= canary.fromVersion
 }
 
 function readyOf(view: View, task: TaskRecord): Pick<Task, 'ready'> | undefined {
