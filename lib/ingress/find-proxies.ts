@@ -23,14 +23,17 @@ export async function findProxies(dir: SocketDir, local: (pid: number) => object
 }
 
 /** For a directory whose peer has stopped. `end` lets the connections finish as a peer's stop does. */
-export async function keptProxiesOf(peerDir: string): Promise<{ readonly count: number; end(): Promise<void> }> {
+export async function keptProxiesOf(peerDir: string): Promise<{ readonly count: number; end(): Promise<void>; leave(): void }> {
   const dir = SocketDir.open(peerDir)
   const found = dir === undefined ? [] : await findProxies(dir, () => ({})).finally(() => dir.close())
   const end = async ({ call, ended }: FoundProxy): Promise<void> => {
     await call('end').catch(() => undefined) // it has ended with its last container
     await ended
   }
-  return { count: found.length, end: async () => void (await Promise.all(found.map(end))) }
+  const leave = (): void => {
+    for (const proxy of found) proxy.leave()
+  }
+  return { count: found.length, end: async () => void (await Promise.all(found.map(end))), leave }
 }
 
 async function reach(path: string, pid: number, local: object): Promise<FoundProxy | undefined> {

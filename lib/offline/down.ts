@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { SkeinError } from '../base/errors.js'
 import { keptProxiesOf } from '../ingress/index.js'
 import { readIdentity, type StateDir, stateDirAt } from '../peer/directory/state-dir.js'
+import { withDownNote } from '../peer/stopping/down-note.js'
 
 export interface DownOptions {
   readonly dir: string
@@ -34,33 +35,53 @@ export async function bringDown({ dir, socket, usualSocket, signal }: DownOption
   const identity = await readIdentity(stateDirAt(dir))
   if (identity === undefined)
     throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', `dir ${dir}: no peer has run there; name its directory with --dir`, { dir })
-  const hasStoppedPeer = await stopPeer(stateDirAt(dir), signal)
   const engine = socket ?? (await readFile(engineFile(dir), 'utf8').catch(() => usualSocket))
+  const pid = await runningPeerOf(stateDirAt(dir))
+  const byPeer = pid === undefined ? undefined : await stopPeer(dir, pid, identity.node, engine, signal)
   // Stopping containers may still call each other, so the proxy ends last. It also ends if the engine is away.
   const proxies = await keptProxiesOf(dir)
   try {
     const { removeKept } = await import('../drivers/docker/remove-kept.js')
+    const removed = engine === undefined ? [] : await removeKept(identity.node, engine)
     return {
-      hasStoppedPeer,
-      containers: engine === undefined ? [] : await removeKept(identity.node, engine),
-      proxies: proxies.count,
+      hasStoppedPeer: byPeer !== undefined,
+      containers: [...new Set([...(byPeer?.containers ?? []), ...removed])],
+      proxies: Math.max(byPeer?.proxies ?? 0, proxies.count),
     }
   } finally {
     await proxies.end()
   }
 }
 
-async function stopPeer(dir: StateDir, signal: AbortSignal): Promise<boolean> {
-  if (process.platform !== 'linux') {
-    if ((await stat(join(dir.path, 'control.json')).catch(() => undefined)) === undefined) return false
-    const words = `dir ${dir.path}: its peer seems to run; stop the peer first, or remove control.json if it has crashed`
-    throw new SkeinError('ERR_SKEIN_DIR_IN_USE', words, { dir: dir.path })
-  }
-  const pid = await holderOf(dir)
-  if (pid === undefined) return false
-  process.kill(pid, 'SIGTERM')
-  while ((await holderOf(dir)) === pid) await sleep(100, undefined, { signal })
-  return true
+async function runningPeerOf(dir: StateDir): Promise<number | undefined> {
+  if (process.platform === 'linux') return holderOf(dir)
+  if ((await stat(join(dir.path, 'control.json')).catch(() => undefined)) === undefined) return undefined
+  const words = `dir ${dir.path}: its peer seems to run; stop the peer first, or remove control.json if it has crashed`
+  throw new SkeinError('ERR_SKEIN_DIR_IN_USE', words, { dir: dir.path })
+}
+
+/**
+ * The peer stops its containers itself, so that they are drained and the cluster does not wait for their return. Resolves with
+ * what the peer had.
+ */
+async function stopPeer(
+  path: string,
+  pid: number,
+  node: string,
+  engine: string | undefined,
+  signal: AbortSignal,
+): Promise<Omit<Down, 'hasStoppedPeer'>> {
+  const dir = stateDirAt(path)
+  const { listKept } = await import('../drivers/docker/remove-kept.js')
+  // The removal of what is left reports an engine that is away.
+  const containers = engine === undefined ? [] : await listKept(node, engine).catch(() => [])
+  const proxies = await keptProxiesOf(path)
+  proxies.leave()
+  await withDownNote(dir, pid, async () => {
+    if ((await holderOf(dir)) === pid) process.kill(pid, 'SIGTERM')
+    while ((await holderOf(dir)) === pid) await sleep(100, undefined, { signal })
+  })
+  return { containers, proxies: proxies.count }
 }
 
 /** The process that has locked the directory. To try the lock would write files, which may then belong to another user. */

@@ -33,6 +33,7 @@ import { type Part, Parts, startFailure } from './parts.js'
 import { raftMetricsOf } from './status/raft-metrics.js'
 import { workerStatus } from './status/worker-status.js'
 import { whenDeserted } from './stopping/cluster-stop.js'
+import { hasDownNote } from './stopping/down-note.js'
 import { drainNode } from './stopping/drain-node.js'
 import { handOverEarly } from './stopping/hand-over-early.js'
 import { checkLeave, notRemoved, removeOwnNode } from './stopping/leave.js'
@@ -473,6 +474,7 @@ class RunningPeer implements Peer {
       return Promise.reject(error)
     }
     if (this.#stopped === undefined && (drain || tasks !== undefined)) this.#keepsContainers = tasks === 'keep'
+    if (this.#stopped === undefined && hasDownNote(this.#state.dir)) this.#keepsContainers = false
     this.#stopped ??= this.#stop(drain, timeoutMs, undefined)
     return this.#stopped
   }

@@ -138,6 +138,14 @@ t.test('a direct connection counts for a drain, and new ones take the proxy', lo
   await t.resolves(eventually('the task stops', async () => (await containersOf(a, 's_db')).length === 0, 60_000))
 })
 
+t.test('after skein down, the cluster does not wait for the containers', long, async (t) => {
+  t.match(await cliOf(dirB)('down'), { code: 0, text: /the peer has stopped; containers removed: 1; proxies ended: 1/ })
+  t.match((await skein('node ls --wide')).text, / b .* down .* stopped$/m)
+  t.same([proxiesIn(dirB), await b.leftovers()], [[], []])
+  peerB = await upB()
+  await eventually('the task is back', async () => (await runIn(a, 's_app', 'echo 2 | nc far 81').catch(() => '')) === '2')
+})
+
 t.test('the proxy ends with the last container, or at skein down, and leaves nothing', long, async (t) => {
   const proxies = [...proxiesIn(dirA), ...proxiesIn(dirB)]
   await peerB.end('SIGKILL')

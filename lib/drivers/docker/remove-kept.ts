@@ -14,9 +14,7 @@ export async function removeKept(node: string, socket: string): Promise<readonly
   const settings = resolveDockerOptions({ socket })
   const engine = new Engine(settings.socket)
   try {
-    const query = { all: true, filters: ofNode(node) }
-    const listed = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
-    const own = listed.filter(({ Names, Labels }) => Names.includes(`/${Labels[label.container]}`))
+    const own = await containersOf(engine, node)
     await Promise.all(
       own.map(async ({ Id }) => {
         await engine.call('POST', `/containers/${Id}/stop`, { timeoutMs: Number.POSITIVE_INFINITY }).catch(ignoring(304, 404))
@@ -25,8 +23,24 @@ export async function removeKept(node: string, socket: string): Promise<readonly
     )
     await new PayloadFiles(settings.secretsDir, node).keepOnly(new Set())
     await new Networks(engine, node, settings.pools).prune()
-    return own.map(({ Labels }) => Labels[label.container] ?? '')
+    return own.map(nameOf)
   } finally {
     engine.close()
   }
+}
+
+/** The names of the containers that `removeKept` would remove. @throws {SkeinError} ERR_SKEIN_UNREACHABLE */
+export async function listKept(node: string, socket: string): Promise<readonly string[]> {
+  const engine = new Engine(resolveDockerOptions({ socket }).socket)
+  return (await containersOf(engine, node).finally(() => engine.close())).map(nameOf)
+}
+
+async function containersOf(engine: Engine, node: string): Promise<readonly Dockerode.ContainerInfo[]> {
+  const query = { all: true, filters: ofNode(node) }
+  const listed = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
+  return listed.filter((container) => container.Names.includes(`/${nameOf(container)}`))
+}
+
+function nameOf({ Labels }: Dockerode.ContainerInfo): string {
+  return Labels[label.container] ?? ''
 }

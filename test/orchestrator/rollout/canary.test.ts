@@ -195,11 +195,26 @@ t.test('a request that fails without a 5xx status is an error too', async (t) =>
   const catalog = catalogOf(world)
   const task = catalog.ready(world.id).find(({ canary }) => canary)?.id ?? ''
   for (const [outcome, counted] of [
-    [{ status: 200, isBrokenOff: true }, { requests: 1, errors: 1 }],
-    [{ status: 200, grpcStatus: 13 }, { requests: 1, errors: 1 }],
-    [{ status: 200, grpcStatus: 5 }, { requests: 1, errors: 0 }],
-    [{ status: 200, durationMs: 60_000 }, { requests: 1, errors: 0 }],
-    [{ status: 499, durationMs: 5_000 }, { requests: 1, errors: 1 }],
+    [
+      { status: 200, isBrokenOff: true },
+      { requests: 1, errors: 1 },
+    ],
+    [
+      { status: 200, grpcStatus: 13 },
+      { requests: 1, errors: 1 },
+    ],
+    [
+      { status: 200, grpcStatus: 5 },
+      { requests: 1, errors: 0 },
+    ],
+    [
+      { status: 200, durationMs: 60_000 },
+      { requests: 1, errors: 0 },
+    ],
+    [
+      { status: 499, durationMs: 5_000 },
+      { requests: 1, errors: 1 },
+    ],
     [{ status: 499, durationMs: 4_999 }, undefined],
   ] as const) {
     const counter = new CanaryCounter(catalog, 'one')
