@@ -367,7 +367,8 @@ export class Ingress implements TaskTraffic {
       checkMs,
       kept.then(() => undefined, messageOf),
     )
-    if (why !== undefined) this.#world.options.logger.warn({ why }, 'the proxy will not outlive this peer')
+    // The peer may have ended the proxy as unused meanwhile, which is no failure.
+    if (why !== undefined && proxy === this.#proxy) this.#world.options.logger.warn({ why }, 'the proxy will not outlive this peer')
   }
 
   #watch(proxy: StartedProxy): void {
