@@ -45,6 +45,7 @@ export class Lifetime {
   #peer: Call<PeerCalls> | undefined
   #kept: { readonly server: Server; readonly path: string; readonly build: string } | undefined
   #alone: { readonly sinceMs: number; readonly hadContainers: boolean } | undefined
+  #outliving: Promise<void> | undefined
   #isEnding = false
 
   constructor(identity: ProxyIdentity) {
@@ -63,7 +64,7 @@ export class Lifetime {
 
   #serve(port: Port): Call<PeerCalls> {
     const own: LifetimeCalls = {
-      outlive: (peerDir, build) => this.#outlive(peerDir, build),
+      outlive: (peerDir, build) => (this.#outliving = this.#outlive(peerDir, build)),
       greet: () => {
         const { cluster, node } = this.#identity
         return { cluster, node, build: this.#kept?.build ?? '', startedAt: this.#startedAt, isRetired: this.#proxy.isRetired() }
@@ -127,6 +128,8 @@ export class Lifetime {
     this.#isEnding = true
     if (this.#peer === undefined) this.#proxy.forgetEnded()
     await this.#proxy.finish()
+    // An exit while the socket is being opened would leave its file behind.
+    await this.#outliving?.catch(ignore)
     this.#exit(0)
   }
 
