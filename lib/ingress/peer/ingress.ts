@@ -368,7 +368,8 @@ export class Ingress implements TaskTraffic {
       kept.then(() => undefined, messageOf),
     )
     // The peer may have ended the proxy as unused meanwhile, which is no failure.
-    if (why !== undefined && proxy === this.#proxy) this.#world.options.logger.warn({ why }, 'the proxy will not outlive this peer')
+    if (why !== undefined && proxy === this.#proxy)
+      this.#world.options.logger.warn({ why }, 'the proxy will not outlive this peer')
   }
 
   #watch(proxy: StartedProxy): void {
