@@ -1,5 +1,5 @@
 /** What a script that deploys stacks can rely on: outcomes, pruning and the order of removal, against a real peer. */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { broken, deploy, files, good, peer, services, skein, stack } from './script-support.js'
@@ -88,6 +88,25 @@ await t.test('a pruned service whose port the successor needs is stopped, and re
   t.equal((await stack('deploy --prune --timeout 5s', 'h', { next: slow })).code, 124)
   await eventually('it also runs after a timeout', async () => (await services.get('h_old')).running === 1)
   t.match(await stack('deploy --prune', 'h', { next: { ...good, ports } }), { code: 0, removed: ['h_old'] })
+})
+
+await t.test('a pruned service also returns if the deploy ends before it has begun to wait for the successor', async (t) => {
+  const ports = [{ target: 18_189, published: 18_189 }]
+  await stack('deploy', 'late', { old: { ...good, ports } })
+  const file = join(files, 'late.yaml')
+  writeFileSync(file, JSON.stringify({ services: { next: { ...good, ports } } }))
+  const ending = new AbortController()
+  const deployed = peer.stacks.deploy(
+    { file, name: 'late' },
+    {
+      prune: true,
+      signal: ending.signal,
+      onProgress: (event) => event.type === 'change' && event.name === 'late_next' && ending.abort(),
+    },
+  )
+  await t.rejects(deployed, { code: 'ERR_SKEIN_ABORTED' })
+  t.has(await services.get('late_old'), { desired: 1 })
+  await t.rejects(services.get('late_next'), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
 await t.test('a new successor passes its whole trial before anything is pruned', async (t) => {

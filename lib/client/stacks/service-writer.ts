@@ -3,7 +3,7 @@
  * nothing is pruned before all services work.
  */
 
-import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Service } from '../../contract/service-state.js'
 import type { StackEvent } from '../../contract/stacks.js'
 import type { GoalOutcome } from '../../contract/waiting.js'
@@ -12,7 +12,7 @@ import { type Claims, claimsOf, contest, excludes, yielding } from '../../model/
 import { resolveDependency } from '../../model/order.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { goalAfter, type ServiceGoal } from '../follow/goals.js'
-import { reachAll } from '../waiting/goals.js'
+import { reachAll, timeoutCodes } from '../waiting/goals.js'
 import type { ServiceOutcomes } from '../waiting/service-outcomes.js'
 import type { Workflow } from '../workflow.js'
 import type { DeployRecord } from './deploy-record.js'
@@ -36,6 +36,8 @@ export class ServiceWriter {
   readonly #current: Map<string, Service>
   /** The names whose final spec is written. */
   readonly #complete = new Set<string>()
+  /** The names that this deploy has created, or may have: a write can succeed after its deadline. */
+  readonly #created = new Set<string>()
   /** Pruned services that were stopped early. */
   readonly #stopped: Service[] = []
 
@@ -163,12 +165,20 @@ export class ServiceWriter {
     const [current, { call }] = [this.#current.get(spec.name), this.#flow]
     let written = await (current
       ? services.replace(current.id, spec, current.version, { ...call, ...(takeFrom && { takeFrom }) })
-      : services.create(spec, call))
+      : this.#create(spec))
     // A rollback restores what has run before, and must not wait for a promotion.
     const isCanary = written.specVersion !== current?.specVersion && written.rollout?.canary?.state === 'starting'
     if (isCanary && this.#record.rollbackTo !== undefined) written = await services.promoteRollout(written.id, call)
     this.#current.set(spec.name, written)
     return written
+  }
+
+  async #create(spec: ServiceSpec): Promise<Service> {
+    this.#created.add(spec.name)
+    return await this.#flow.cluster.services.create(spec, this.#flow.call).catch((error: unknown) => {
+      if (!isOneOf(error, [...timeoutCodes, 'ERR_SKEIN_ABORTED'])) this.#created.delete(spec.name)
+      throw error
+    })
   }
 
   async #remove(services: readonly Service[], o: { readonly wait: boolean }): Promise<readonly GoalOutcome[]> {
@@ -227,16 +237,22 @@ export class ServiceWriter {
     const { services } = this.#flow.cluster
     const call = { deadlineMs: restoreWithinMs }
     const successors = this.#successorsOf(service)
-    const hasFailed = (name: string): boolean => !this.#complete.has(name) || this.#outcomes.outcomeOf(name)?.error !== undefined
-    if (!successors.every(hasFailed)) return `stays stopped, because ${successors.join(', ')} has taken its place`
+    // A deadline may pass before the wait begins. The successor has no outcome then, and has proven nothing.
+    const hasSucceeded = (name: string): boolean => {
+      const outcome = this.#outcomes.outcomeOf(name)
+      return this.#complete.has(name) && outcome !== undefined && outcome.error === undefined
+    }
+    if (successors.some(hasSucceeded)) return `stays stopped, because ${successors.join(', ')} has taken its place`
     // Two writers would corrupt a volume, and only a rollback takes it from a service that has existed before.
     const holder = successors.find(
       (name) => this.#record.has('update', name) && !isSkeinError(this.#outcomes.outcomeOf(name)?.error, 'ERR_SKEIN_ROLLED_BACK'),
     )
     if (holder !== undefined)
       return `stays stopped, because ${holder} still has its port or its volume; to go back, deploy the earlier files`
-    for (const name of successors.filter((each) => this.#record.has('create', each))) {
-      await services.remove(name, { wait: true })
+    for (const name of successors.filter((each) => this.#created.has(each))) {
+      await services.remove(name, { wait: true }).catch((error: unknown) => {
+        if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+      })
       this.#record.takeBack('create', name)
       this.#flow.note('handover', `${name} is removed again`)
     }
