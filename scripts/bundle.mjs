@@ -80,7 +80,7 @@ export async function bundle(root) {
     const target = join(types, relative(join(root, 'dist', 'lib'), file))
     mkdirSync(dirname(target), { recursive: true })
     copyFileSync(file, target)
-    for (const [, path] of readFileSync(file, 'utf8').matchAll(/\b(?:from|import)\s*\(?'(\.[^']+)\.js'/g))
+    for (const [, path] of readFileSync(file, 'utf8').matchAll(/\b(?:from|import)\s*\(?['"](\.[^'"]+)\.js['"]/g))
       copyTypes(join(dirname(file), `${path}.d.ts`))
   }
 }

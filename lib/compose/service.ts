@@ -16,7 +16,6 @@ import { lacksDirectory } from './enclosure.js'
 import { type Field, readDuration, readPairs, readText } from './fields.js'
 import type { FileContext } from './file-context.js'
 import { readHealth } from './health.js'
-import type { Environment } from './interpolate.js'
 import { knownServiceKeys, processRemedies } from './keys.js'
 import { networkUsesOf } from './networks.js'
 import { type Findings, refuse, report } from './notes.js'
@@ -28,15 +27,6 @@ import { routesReader } from './routes.js'
 import { entryOf, isNothing } from './source.js'
 import type { Source } from './source-tree.js'
 import { plainTaskReaders } from './task-keys.js'
-
-export interface ServiceContext {
-  /** The stack's name: services become `STACK_name` and carry it as a label. */
-  readonly stack: string
-  /** Absolute; relative paths start here. */
-  readonly dir: string
-  /** Variables, also for `environment` keys without a value. */
-  readonly env: Environment
-}
 
 /** The driver of a service, with what is known of it. */
 export interface FileDriver extends Abilities {

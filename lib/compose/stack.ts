@@ -9,6 +9,7 @@ import { Contents } from './contents.js'
 import { enclosedBuild } from './enclosure.js'
 import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
 import type { FileContext } from './file-context.js'
+import type { Environment } from './interpolate.js'
 import { knownTopLevelKeys } from './keys.js'
 import { LineBook } from './line-book.js'
 import type { StackPath } from './loaded-stack.js'
@@ -19,7 +20,7 @@ import { fieldAt } from './readers.js'
 import type { Reading } from './reading.js'
 import { withRelations } from './relations.js'
 import { pathsOf } from './sending.js'
-import { driverChooser, readService, type ServiceContext, serviceName } from './service.js'
+import { driverChooser, readService, serviceName } from './service.js'
 import { specOf } from './service-spec.js'
 import { entryOf, isNothing } from './source.js'
 import type { SourceMap } from './source-tree.js'
@@ -27,6 +28,15 @@ import { readSources, type StackText } from './stack-source.js'
 import { Middlewares } from './traefik-middlewares.js'
 import { Variables } from './variables.js'
 import { readStackVolumes } from './volumes.js'
+
+interface ServiceContext {
+  /** The stack's name: services become `STACK_name` and carry it as a label. */
+  readonly stack: string
+  /** Absolute; relative paths start here. */
+  readonly dir: string
+  /** Variables, also for `environment` keys without a value. */
+  readonly env: Environment
+}
 
 export interface ParsedStack {
   readonly name: string
