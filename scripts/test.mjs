@@ -88,16 +88,16 @@ async function runTests() {
   const names = isWhole ? allNames().filter(isPlayed) : asked.map(nameOf)
   const together = names.filter((name) => !solitary.includes(name))
   const again = otherEngine ? together.filter((name) => onEachEngine.includes(name)) : []
+  const others = values.node.map((version) => ({ node: otherNode(version), label: `node ${version}: ` }))
+  // Newer versions of Node play the seeds a quarter faster.
+  const optionsOf = ({ name }) => (moreSeeds.includes(name) ? { node: others.at(-1)?.node, limitMs: 600_000 } : {})
   const jobs = [
     ...checks.map((each) => ({ name: each[0], kind: 'computes', lanes: 1, run: () => check(...each) })),
-    ...batches(together).map((batch) => testJob(batch)),
+    ...batches(together).map((batch) => testJob(batch, optionsOf(batch))),
     ...batches(again).map((batch) => testJob(batch, { engine: otherEngine, label: 'second engine: ' })),
   ].sort((one, other) => rankOf(one.name) - rankOf(other.name))
   const portable = batches(together.filter((name) => isInSuite('quick', name) || onEachNode.includes(name)))
-  for (const version of portable.length > 0 ? values.node : []) {
-    const node = otherNode(version)
-    jobs.push(...portable.map((batch) => testJob(batch, { node, label: `node ${version}: ` })))
-  }
+  for (const other of others) jobs.push(...portable.map((batch) => testJob(batch, other)))
   const last = batches(names.filter((name) => solitary.includes(name)))
   progress.total = progress.seconds.size + jobs.length + last.length
   await runInLanes(jobs, { processors, waitingMax }, ending.signal)

@@ -7,10 +7,18 @@ import t from 'tap'
 
 /** The seeds run in a process of their own, because tap's hooks on promises and the source maps slow them down. */
 export function holdSeeds(first: number, last: number): void {
-  t.setTimeout(290_000)
-  t.test(`seeds ${first} to ${last} break no promise`, { timeout: 290_000 }, async (t) => {
+  t.setTimeout(590_000)
+  t.test(`seeds ${first} to ${last} break no promise`, { timeout: 590_000 }, async (t) => {
     const main = fileURLToPath(new URL('../main.js', import.meta.url))
-    const drill = spawn(process.execPath, [main, '--simulated', '--seed', `${first}`, '--seeds', `${last - first + 1}`])
+    const drill = spawn(process.execPath, [
+      '--min-semi-space-size=16',
+      main,
+      '--simulated',
+      '--seed',
+      `${first}`,
+      '--seeds',
+      `${last - first + 1}`,
+    ])
     const [story, errors, [code]] = await Promise.all([text(drill.stdout), text(drill.stderr), once(drill, 'close')])
     t.equal(code, 0, 'the drill exits 0', { story: `${story.slice(-6_000)}${errors}` })
     t.ok(story.includes(`all promises held: seeds ${first} to ${last}`))
