@@ -43,7 +43,8 @@ t.test(
     const child = spawn(process.execPath, args, { stdio: 'ignore' })
     t.teardown(() => child.kill('SIGKILL'))
     const shown = (): string => readFileSync(`/proc/${child.pid}/cmdline`, 'utf8')
-    await eventually('its title stands in place of the arguments', async () => !shown().includes('SKN-'))
+    // The list is empty while the kernel still starts the program.
+    await eventually('its title stands in place of the arguments', async () => shown().startsWith('skein'))
     t.match(shown(), /^skein up\0*$/)
     t.equal(child.exitCode, null, 'and it runs')
   },
