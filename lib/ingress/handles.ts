@@ -15,7 +15,8 @@ export interface Handle {
 
 interface Pipe extends Handle {
   open(fd: number): number
-  writeBuffer(request: { handle: Handle }, data: Buffer, attached?: Handle): number
+  /** Node 24 passes no request, and gets one back if the write needs it. */
+  writeBuffer(request: { handle: Handle } | null, data: Buffer, attached?: Handle): unknown
 }
 
 /** libuv's type of a pipe that can carry handles. */
@@ -46,9 +47,9 @@ export class Carrier {
   private constructor(pipe: Pipe) {
     const write = pipe.writeBuffer.bind(pipe)
     pipe.writeBuffer = (request, data) => {
-      const code = write(request, data, this.#attached.get(data))
-      request.handle = pipe // Node has put the attached handle here, but finds the socket by this field
-      return code
+      const result = write(request, data, this.#attached.get(data))
+      if (request !== null) request.handle = pipe // Node has put the attached handle here, but finds the socket by this field
+      return result
     }
     Object.defineProperty(pipe, 'pendingHandle', { set: (handle: Handle) => this.received.push(handle) })
     // A batch of writes would bypass `writeBuffer`.
