@@ -1,10 +1,12 @@
 /** Loads a stack from this host. Only here does the loader meet the disk, standard input and the working directory. */
+
+import { readStreamAtMost } from '../base/read-stream.js'
 import { refuseUnknown } from '../model/options.js'
 import type { ReadFile } from './contents.js'
 import type { Environment } from './interpolate.js'
 import { type ListNodes, loadFrom, outlineFrom, type Supply, standardInput } from './load-from.js'
 import type { Stack, StackOutline } from './loaded-stack.js'
-import { readAtMost, readStreamAtMost } from './read-at-most.js'
+import { readAtMost } from './read-at-most.js'
 
 export interface LoadStackOptions {
   /** The stack's name: services become `STACK_name`. Letters, digits, `-` and `_`, at most 63. Default: as in Compose. */

@@ -1,10 +1,9 @@
 import { close, constants, fstat, open, read } from 'node:fs'
 import { Socket } from 'node:net'
-import { addAbortSignal, type Readable } from 'node:stream'
+import type { Readable } from 'node:stream'
 import { isatty, ReadStream } from 'node:tty'
 import { promisify } from 'node:util'
-
-const newline = 0x0a
+import { readStreamAtMost } from '../base/read-stream.js'
 
 // These use raw descriptors: a pipe's stream closes its descriptor, and a `FileHandle` would close it a second time.
 const [opened, stats, bytesOf, closed] = [promisify(open), promisify(fstat), promisify(read), promisify(close)]
@@ -24,23 +23,6 @@ export async function readAtMost(file: string, bytesMax: number, signal?: AbortS
   } finally {
     if (stream === undefined) await closed(fd)
   }
-}
-
-/** Reads at most `bytesMax` bytes and closes the stream. With `isLine`, stops after the first chunk that has a newline. */
-export async function readStreamAtMost(
-  stream: Readable,
-  bytesMax: number,
-  { isLine = false, signal }: { readonly isLine?: boolean; readonly signal?: AbortSignal | undefined } = {},
-): Promise<Uint8Array> {
-  if (signal !== undefined) addAbortSignal(signal, stream)
-  const chunks: Uint8Array[] = []
-  let length = 0
-  for await (const chunk of stream as AsyncIterable<Uint8Array>) {
-    chunks.push(chunk)
-    length += chunk.length
-    if (length >= bytesMax || (isLine && chunk.includes(newline))) break
-  }
-  return Buffer.concat(chunks).subarray(0, bytesMax)
 }
 
 async function contentOf(fd: number, bytesMax: number): Promise<Uint8Array> {

@@ -9,6 +9,7 @@ import http, { type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls'
 import { messageOf } from '../../base/errors.js'
+import { readStreamAtMost } from '../../base/read-stream.js'
 import { type Credentials, digestForm, dockerHub, type ImageReference } from '../../model/image.js'
 import type { RegistryAnswer } from '../engine-store.js'
 import type { Variant } from './image-platform.js'
@@ -172,20 +173,15 @@ async function send(
   const headers = { accept, ...(authorization !== undefined && { authorization }) }
   const options = { method, headers, signal, agent: false, secureContext, rejectUnauthorized: !isInsecure }
   const outgoing = (url.protocol === 'https:' ? https : http).request(url, options)
-  // An error after the response has begun also ends the loop below.
+  // An error after the response has begun also ends the reading below.
   outgoing.on('error', () => undefined).end()
   const [response] = (await once(outgoing, 'response')) as [IncomingMessage]
-  const chunks: Buffer[] = []
-  let sizeBytes = 0
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    sizeBytes += chunk.length
-    if (sizeBytes > bodyBytesMax) throw new Error(`its answer has more than ${bodyBytesMax} bytes`)
-    chunks.push(chunk)
-  }
+  const body = await readStreamAtMost(response, bodyBytesMax + 1)
+  if (body.length > bodyBytesMax) throw new Error(`its answer has more than ${bodyBytesMax} bytes`)
   const status = response.statusCode ?? 0
   const { location } = response.headers
   if (status < 300 || status >= 400 || location === undefined || redirects === redirectsMax)
-    return { url, status, headers: response.headers, body: Buffer.concat(chunks) }
+    return { url, status, headers: response.headers, body }
   const next = new URL(location, url)
   return await send(method, next, next.origin === url.origin ? authorization : undefined, access, redirects + 1)
 }

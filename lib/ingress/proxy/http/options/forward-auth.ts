@@ -5,6 +5,7 @@ import { type IncomingMessage, type OutgoingHttpHeaders, type RequestOptions, re
 import type { Socket } from 'node:net'
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls'
 import { messageOf } from '../../../../base/errors.js'
+import { readStreamAtMost } from '../../../../base/read-stream.js'
 import { type Catalog, namesOn, portByNumber } from '../../../../discovery/index.js'
 import type { CatalogService } from '../../../../model/catalog.js'
 import { framingHeader } from '../../../../model/route-option-fields.js'
@@ -159,12 +160,7 @@ async function verdictOf(outgoing: ReturnType<typeof request>): Promise<Verdict>
     outgoing.emit('error', new Error('the answer switches protocols'))
   })
   const [answer] = (await once(outgoing, 'response')) as [IncomingMessage]
-  const chunks: Buffer[] = []
-  let sizeBytes = 0
-  for await (const chunk of answer as AsyncIterable<Buffer>) {
-    sizeBytes += chunk.length
-    if (sizeBytes > bodyBytesMax) throw new Error(`the answer has more than ${bodyBytesMax} bytes`)
-    chunks.push(chunk)
-  }
-  return { status: answer.statusCode ?? 502, headers: answer.rawHeaders, body: Buffer.concat(chunks) }
+  const body = await readStreamAtMost(answer, bodyBytesMax + 1)
+  if (body.length > bodyBytesMax) throw new Error(`the answer has more than ${bodyBytesMax} bytes`)
+  return { status: answer.statusCode ?? 502, headers: answer.rawHeaders, body }
 }
