@@ -237,7 +237,7 @@ export class ServiceWriter {
     const { services } = this.#flow.cluster
     const call = { deadlineMs: restoreWithinMs }
     const successors = this.#successorsOf(service)
-    // A deadline may pass before the wait begins. The successor has no outcome then, and has proven nothing.
+    // The deploy may end before the wait begins. The successor has no outcome then, and has proven nothing.
     const hasSucceeded = (name: string): boolean => {
       const outcome = this.#outcomes.outcomeOf(name)
       return this.#complete.has(name) && outcome !== undefined && outcome.error === undefined

@@ -246,7 +246,7 @@ export class AcmeKeeper implements Keeper {
     const { signal } = this.#stopping
     const secret = store.view().secretByName(acmeSecretName(recordSubject))
     if (secret === undefined || acme?.dnsCommand === undefined) return
-    // Whoever may create secrets can write this one too, so only the form of a challenge's record reaches the command.
+    // A user with the right to create secrets can write this one too. The command therefore gets only a well-formed challenge.
     const [, name, value] = /^(_acme-challenge\.[-\w.]+) ([-\w]+)$/.exec(this.#read(recordSubject) ?? '') ?? []
     try {
       // The command has logged its failure. Repeating it would hold up every later order.

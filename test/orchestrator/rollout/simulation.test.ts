@@ -414,11 +414,8 @@ t.test(
   'a canary keeps to its slots, is promoted only if it is good, and ends whatever happens',
   { timeout: 600_000 },
   async (t) => {
-    fc.assert(
-      fc.property(canaryStories, (story) => void new Simulation(story, () => 'never').play()),
-      runs(25),
-    )
-    t.pass()
+    const property = fc.property(canaryStories, (story) => void new Simulation(story, () => 'never').play())
+    t.doesNotThrow(() => fc.assert(property, runs(25)))
   },
 )
 

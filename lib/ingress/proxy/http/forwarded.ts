@@ -1,4 +1,4 @@
-/** Who the client is, when trusted proxies stand between it and this node. Pure. */
+/** Finds the client's address and scheme in the headers of trusted proxies. Pure. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import { plainAddress } from '../proxy-protocol.js'
@@ -47,7 +47,7 @@ function itemsOf(header: string | readonly string[] | undefined): readonly strin
   return items.slice(-hopsMax).map((item) => item.trim())
 }
 
-/** Of one element of `Forwarded` (RFC 7239 §4). */
+/** Reads a parameter from one element of the `Forwarded` header (RFC 7239 §4). */
 function parameterOf(element: string, name: string): string {
   const pair = element.split(';').find((each) => each.trim().toLowerCase().startsWith(`${name}=`)) ?? ''
   return pair.slice(pair.indexOf('=') + 1).replace(/^"(.*)"$/, '$1')
