@@ -34,7 +34,7 @@ export type {
   Turn,
 } from './contract/leases.js'
 export type { Level, LevelStatus } from './contract/level.js'
-export type { LogLine } from './contract/logs.js'
+export type { LogLine, LogSearchOptions } from './contract/logs.js'
 export type {
   Codec,
   CopyFault,

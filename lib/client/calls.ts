@@ -56,7 +56,17 @@ export function callsOver(caller: ControlCaller, clock: Clock, warnings: OptionW
     refuseUnknown(
       name,
       o,
-      ['follow', 'tail', 'since', 'streams', 'signal', ...(which.service === undefined ? [] : ['access'])],
+      [
+        'follow',
+        'tail',
+        'since',
+        'streams',
+        'grep',
+        'ignoreCase',
+        'until',
+        'signal',
+        ...(which.service === undefined ? [] : ['access']),
+      ],
       sharedOptions,
     )
     return caller.stream('logs', readParams('logs', logRequest(which, o), name), o?.signal)
@@ -82,6 +92,9 @@ function logRequest(which: Pick<LogRequest, 'service' | 'task'>, o: ServiceLogOp
     ...(o.access && { access: true }),
     ...(o.tail !== undefined && { tail: o.tail }),
     ...(o.since && { sinceMs: o.since.getTime() }),
+    ...(o.until && { untilMs: o.until.getTime() }),
+    ...(o.grep !== undefined && { grep: o.grep }),
+    ...(o.ignoreCase && { ignoreCase: o.ignoreCase }),
     ...(o.streams && { streams: o.streams }),
   }
 }

@@ -1,6 +1,7 @@
 /** The output of tasks. */
 
 import * as v from 'valibot'
+import type { LogOptions } from '../drivers/driver.js'
 import type { Checked } from './define.js'
 import { returns, verb } from './define.js'
 import { LogPosition } from './log-position.js'
@@ -21,6 +22,22 @@ export interface LogLine {
   readonly bytes?: Uint8Array
   /** The line is longer than 16 KiB and continues in the next `LogLine` of the same task and stream. */
   readonly continues?: true
+  /**
+   * The line is from skein, and says why the answer is incomplete. Its `task` is ''.
+   * - `unanswered`: `node` did not answer, or runs a release that cannot search.
+   * - `cut`: older lines were left out, because the answer reached its limit of size or time.
+   */
+  readonly notice?: 'unanswered' | 'cut'
+}
+
+/** With `grep` or `until`, the call is a search: it yields the newest 10,000 matches, and `tail` counts over all tasks together. */
+export interface LogSearchOptions extends LogOptions {
+  /** Only lines that contain this text, of at most 256 characters. It is no regular expression. Needs cluster level 5. */
+  readonly grep?: string
+  /** `grep` matches upper and lower case alike. Default false. */
+  readonly ignoreCase?: boolean
+  /** Leaves out newer lines. It does not go with `follow`. Needs cluster level 5. */
+  readonly until?: Date
 }
 
 /** @internal */
@@ -35,7 +52,32 @@ const logRequest = v.strictObject({
   tail: v.optional(count),
   sinceMs: v.optional(v.number()),
   streams: v.optional(v.array(v.picklist(['stdout', 'stderr']))),
+  untilMs: v.optional(v.number()),
+  grep: v.optional(
+    v.pipe(v.string(), v.maxLength(256, 'expected at most 256 characters'), v.excludes('\n', 'expected one line of text')),
+  ),
+  ignoreCase: v.optional(v.boolean()),
+  /** From the leader to a node: the lines that the node keeps of a service, of one slot, or of one attempt in that slot. */
+  kept: v.optional(v.strictObject({ slot: v.optional(count), generation: v.optional(count) })),
 })
+
+/** A search yields at most this much. The leader holds the answer in memory, to sort it. @internal */
+export const searchLimit = { lines: 10_000, chars: 16 * 1024 * 1024 }
+
+/** @internal */
+export function isSearch({ grep, untilMs }: LogRequest): boolean {
+  return grep !== undefined || untilMs !== undefined
+}
+
+/**
+ * A line as a node sends it. Only the answer to `kept` has `task`. That answer begins with the mark `begin`, whose `at` is the
+ * node's time: a following reader gets the earlier lines in this answer, and must follow the tasks from then on.
+ * @internal
+ */
+export interface NodeLine extends Omit<LogLine, 'task' | 'node' | 'notice'> {
+  readonly task?: string
+  readonly mark?: 'begin' | 'full' | 'late'
+}
 
 /** @internal */
 export type LogRequest = Checked<v.InferOutput<typeof logRequest>>

@@ -1,12 +1,11 @@
 /** Services: creating, changing and removing them. */
 
 import * as v from 'valibot'
-import type { LogOptions } from '../drivers/driver.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
 import type { JobRun } from './jobs.js'
-import type { LogLine } from './logs.js'
+import type { LogLine, LogSearchOptions } from './logs.js'
 import type { Endpoint } from './networks.js'
 import type { Filter, List, Version } from './objects.js'
 import type { ServiceRollouts } from './rollouts.js'
@@ -25,7 +24,7 @@ export interface ReplaceOptions extends WaitingCall {
   readonly takeFrom?: readonly string[]
 }
 
-export interface ServiceLogOptions extends LogOptions {
+export interface ServiceLogOptions extends LogSearchOptions {
   /** Yields one line of JSON for each request by route, instead of the tasks' output. It needs cluster level 5. Default false. */
   readonly access?: boolean
 }
@@ -133,7 +132,7 @@ export interface Services extends ServiceRollouts {
   /** One URL for each published port, on a node that runs a task of the service. Empty while no task runs. */
   addresses(service: string | Service, o?: Call): Promise<readonly string[]>
   /**
-   * Yields the output of the service's tasks, from all nodes.
+   * Yields the output of the service's tasks from all nodes, also of tasks that are gone. The nodes do the searching.
    * @example
    * for await (const line of cluster.services.logs('web', { tail: 20, follow: true, signal })) console.log(line.task, line.text)
    */

@@ -1,11 +1,11 @@
 /** Tasks: their states, the reasons for them, and commands that run inside them. */
 
 import * as v from 'valibot'
-import type { ExecOptions, LogOptions, TerminalSize, UnitStats } from '../drivers/driver.js'
+import type { ExecOptions, TerminalSize, UnitStats } from '../drivers/driver.js'
 import type { DesiredState, TaskState } from '../model/task.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
-import type { LogLine } from './logs.js'
+import type { LogLine, LogSearchOptions } from './logs.js'
 import type { List, Meta } from './objects.js'
 import { type TaskAnswer, taskRequestSchema } from './peers/task-access.js'
 import { byRef, ref } from './schemas.js'
@@ -95,7 +95,7 @@ export interface Tasks {
   /** Measures a running container, which takes up to two seconds. @throws ERR_SKEIN_PRECONDITION */
   stats(ref: string, o?: Pick<Call, 'signal'>): Promise<UnitStats>
   /** Yields the output of one task. */
-  logs(ref: string, o?: LogOptions): AsyncIterable<LogLine>
+  logs(ref: string, o?: LogSearchOptions): AsyncIterable<LogLine>
 }
 
 /** @internal */
