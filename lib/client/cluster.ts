@@ -23,6 +23,7 @@ import { callerIn, namespacesOver } from './namespaces.js'
 import { networksOver } from './networks.js'
 import { nodesOver } from './nodes.js'
 import { payloadsOver } from './payloads.js'
+import { problemsOver } from './problems.js'
 import { releasesOver } from './releases.js'
 import { servicesOver } from './services.js'
 import { tasksOver } from './tasks.js'
@@ -60,6 +61,7 @@ export function clusterOver(
     releases: releasesOver(calls),
     ...payloadsOver(calls),
     ...imagesOver(calls),
+    ...problemsOver(calls),
     blobs: blobsOver(calls),
     checkBlobs: (o) => call('blobs.check', {}, o),
     kv: kvOver(caller, clock, warnings, processLease, logger),

@@ -23,6 +23,7 @@ import type { Namespaces } from './namespaces.js'
 import type { Networks } from './networks.js'
 import type { Nodes } from './nodes.js'
 import type { Configs, Secrets } from './payloads.js'
+import type { ProblemList } from './problems.js'
 import type { Certificates, UrlWhy } from './routes.js'
 import type { Services } from './services.js'
 import type { Stacks } from './stacks.js'
@@ -123,6 +124,14 @@ export interface Cluster extends Topics, Coordination {
    * @throws ERR_SKEIN_FORBIDDEN for a caller that is no admin
    */
   audit(o?: EventOptions): AsyncIterable<AuditEntry>
+  /**
+   * Lists what is wrong now, with one entry for each cause and the worst first. It answers without a quorum too. If no manager
+   * answers, that is the one entry. The cluster's admin gets all namespaces, unless the call names one.
+   * @example
+   * const { items } = await cluster.problems()
+   * for (const { severity, title, remedy } of items) console.log(`${severity}: ${title}; ${remedy}`)
+   */
+  problems(o?: Call): Promise<ProblemList>
   /** The cluster's status as seen by the contacted peer. */
   clusterStatus(o?: Call): Promise<Status>
   /** The join string for the next host. */

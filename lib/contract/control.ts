@@ -18,6 +18,7 @@ import { namespaceVerbs } from './namespaces.js'
 import { networkVerbs } from './networks.js'
 import { nodeVerbs } from './nodes.js'
 import { payloadVerbs } from './payloads.js'
+import { problemVerbs } from './problems.js'
 import { releaseVerbs } from './releases.js'
 import { rolloutVerbs } from './rollouts.js'
 import { certificateVerbs, routeVerbs } from './routes.js'
@@ -46,6 +47,7 @@ export const verbs = {
   ...networkVerbs,
   ...nodeVerbs,
   ...payloadVerbs,
+  ...problemVerbs,
   ...releaseVerbs,
   ...rolloutVerbs,
   ...routeVerbs,

@@ -336,6 +336,9 @@ class RunningPeer implements Peer {
   get backup() {
     return this.#api.backup
   }
+  get problems() {
+    return this.#api.problems
+  }
   get clusterStatus() {
     return this.#api.clusterStatus
   }

@@ -13,6 +13,7 @@ import type { Endpoint, Network } from '../../lib/contract/networks.js'
 import type { Node } from '../../lib/contract/nodes.js'
 import type { List } from '../../lib/contract/objects.js'
 import type { ConfigWithData, Secret } from '../../lib/contract/payloads.js'
+import type { Problem } from '../../lib/contract/problems.js'
 import type { Service } from '../../lib/contract/service-state.js'
 import type { Status } from '../../lib/contract/status.js'
 import type { Task, Why } from '../../lib/contract/tasks.js'
@@ -36,6 +37,7 @@ export interface FakeState {
   /** Replaces `logs` when set. */
   logLines: (() => AsyncIterable<LogLine>) | undefined
   status: Status
+  problems: Problem[]
   why: Omit<Why, 'task'>
   stale: boolean
   /** What converge yields, by service name; an error at the end is thrown. */
@@ -124,6 +126,7 @@ export function fakeState(): FakeState {
     kv: new Map(),
     authority: { roots: [{ digest: 'ab'.repeat(32), state: 'trusted', notAfter: new Date(0) }], waitingFor: [] },
     logs: [],
+    problems: [],
     backup: [],
     logLines: undefined,
     status: {
@@ -510,6 +513,7 @@ function plainCalls(state: FakeState): PlainCalls {
         }
       }
     },
+    problems: async () => ({ items: state.problems, omitted: 0, stale: state.stale }),
     async clusterStatus() {
       heard('status')
       return state.status

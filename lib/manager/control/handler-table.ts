@@ -21,6 +21,7 @@ import { namespaceHandlers } from './namespaces.js'
 import { networkHandlers } from './networks.js'
 import { nodeHandlers } from './nodes.js'
 import { payloadHandlers } from './payloads.js'
+import { problemHandlers } from './problems.js'
 import { releaseHandlers } from './releases.js'
 import { rolloutHandlers } from './rollouts.js'
 import { routeHandlers } from './routes.js'
@@ -65,6 +66,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...servicesOver(submit),
     ...ensureHandler(world, submit, servicesOver),
     ...topicHandlers(world),
+    ...problemHandlers(world),
     ...routeHandlers(world),
     ...certificateHandlers(world),
     ...auditHandlers(view, { submit, once }),
