@@ -7,7 +7,7 @@ import { earlier, TaskChanges } from './plan.js'
 import { startsAtMs } from './restart.js'
 import { type Course, versionFor } from './rollout/course.js'
 import type { Moves } from './rollout/exchange.js'
-import type { Occupancy } from './slots.js'
+import type { Occupancy, Slot } from './slots.js'
 import { isAway, isMeantToRun, mustLeave } from './task-facts.js'
 import type { Place } from './update.js'
 
@@ -30,7 +30,7 @@ export class SlotFiller {
 
   /** Stops the tasks that the slot no longer needs, and creates or starts the task that it needs next. */
   fill(place: Place): void {
-    const { slot, occupancy, node } = place
+    const { slot, occupancy } = place
     const { view, nowMs } = this.#course
     const keeps = occupancy.state === 'filled' && !this.#replaced.has(occupancy.task) ? occupancy.task : undefined
     this.#stopOthers(place, keeps)
@@ -39,17 +39,25 @@ export class SlotFiller {
     if (occupancy.state === 'empty' && occupancy.createAfterMs !== undefined) {
       this.wakeAtMs = earlier(this.wakeAtMs, occupancy.createAfterMs)
     } else if (keeps === undefined) {
-      const startAfterMs = occupancy.state === 'empty' ? occupancy.startAfterMs : undefined
-      const desired = this.#mayStart(slot.tasks, startAfterMs, nowMs) ? 'running' : 'ready'
-      this.changes.create(slot.number, desired, startAfterMs, node, specVersion)
+      this.#create(place, occupancy.state === 'empty' ? occupancy.startAfterMs : undefined, specVersion)
     } else if (keeps.desired === 'ready') {
       // Ignore a delay from an earlier spec version. A user who updates or restarts the service expects an attempt now.
       const startAfterMs = keeps.specVersion === specVersion ? keeps.startAfterMs : undefined
-      if (startAfterMs !== undefined && endQuarantine(view, place, keeps, this.changes, nowMs)) return
+      const releasedMs = startAfterMs === undefined ? undefined : startAfterQuarantine(view, slot, keeps, nowMs)
+      if (releasedMs !== undefined) {
+        this.changes.shutdown(keeps)
+        this.#create(place, releasedMs, specVersion)
+        return
+      }
       const predecessors = slot.tasks.filter(({ generation }) => generation < keeps.generation)
       const delayedUntilMs = hasOvercomeRejection(view, keeps, predecessors.at(-1)) ? undefined : startAfterMs
       if (this.#mayStart(predecessors, delayedUntilMs, keeps.createdAtMs)) this.changes.run(keeps)
     }
+  }
+
+  #create({ slot, node }: Place, startAfterMs: number | undefined, specVersion: number): void {
+    const desired = this.#mayStart(slot.tasks, startAfterMs, this.#course.nowMs) ? 'running' : 'ready'
+    this.changes.create(slot.number, desired, startAfterMs, node, specVersion)
   }
 
   #stopOthers({ slot, occupancy, successor }: Place, keeps: Task | undefined): void {
@@ -94,14 +102,11 @@ function hasOvercomeRejection(view: View, task: Task, before: Task | undefined):
   return restart !== undefined && !isQuarantined(task, restart)
 }
 
-/** A start time cannot be changed, so a quarantine ends early by replacing the waiting task. Returns true if it did so. */
-export function endQuarantine(view: View, { slot, node }: Place, task: Task, changes: TaskChanges, nowMs: number): boolean {
+/** A start time cannot be changed, so a quarantine ends early by replacing the waiting task. Returns the replacement's start time. */
+export function startAfterQuarantine(view: View, slot: Slot, task: Task, nowMs: number): number | undefined {
   const restart = view.spec(task.service, task.specVersion)?.restart
   const delayMs = restart && delayAfterQuarantineMs(view, slot.tasks, task, restart)
-  if (delayMs === undefined || nowMs + delayMs >= (task.startAfterMs ?? 0)) return false
-  changes.shutdown(task)
-  changes.create(slot.number, 'ready', nowMs + delayMs, node, task.specVersion)
-  return true
+  return delayMs === undefined || nowMs + delayMs >= (task.startAfterMs ?? 0) ? undefined : nowMs + delayMs
 }
 
 /**

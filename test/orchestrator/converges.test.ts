@@ -341,6 +341,18 @@ class Story {
   }
 }
 
+t.test('a quarantine that ends without a restart delay starts the next task in the same plan', async (t) => {
+  const story = new Story()
+  story.addNode(1, 'a')
+  story.addNode(1, 'a')
+  story.addService({ replicas: 1, cpus: 0, zone: undefined, maxPerNode: 0, delayMs: 0, program: 1 })
+  story.pass()
+  story.happens({ type: 'down', node: 0 })
+  story.happens({ type: 'down', node: 1 })
+  story.happens({ type: 'end', task: 0, state: 'failed' })
+  t.match([...story.cluster.tables.tasks()].at(-1), { generation: 4, desired: 'running' })
+})
+
 t.test('after any events, planning is idempotent, safe at every step, and reaches the desired state', async () => {
   const node = fc.record({ cpus: fc.integer({ min: 1, max: 4 }), zone })
   fc.assert(

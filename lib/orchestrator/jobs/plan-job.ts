@@ -3,7 +3,7 @@ import type { Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
 import type { View } from '../../store/view.js'
 import { fencedUntilMs, type Silence } from '../fencing.js'
-import { endQuarantine } from '../fill.js'
+import { startAfterQuarantine } from '../fill.js'
 import { gateOf } from '../gate.js'
 import { earlier, inSteps, nothing, type PlanStep, TaskChanges } from '../plan.js'
 import { startsAtMs } from '../restart.js'
@@ -65,19 +65,21 @@ function stopReplaced(view: View, { slot, occupancy }: Place, changes: TaskChang
 /** Creates or starts the slot's task. Returns when to look again. */
 function advance(view: View, place: Place, changes: TaskChanges, nowMs: number, silence: Silence): number | undefined {
   const { slot, occupancy, node } = place
-  const present = occupancy.state === 'filled' ? occupancy.task : undefined
+  const waiting = occupancy.state === 'filled' ? occupancy.task : undefined
   const retry = occupancy.state === 'empty' ? occupancy : undefined
-  if (present?.desired === 'running') return undefined
-  if (present !== undefined && endQuarantine(view, place, present, changes, nowMs)) return undefined
+  if (waiting?.desired === 'running') return undefined
   if (retry?.createAfterMs !== undefined) return retry.createAfterMs
+  const releasedMs = waiting && startAfterQuarantine(view, slot, waiting, nowMs)
+  if (waiting !== undefined && releasedMs !== undefined) changes.shutdown(waiting)
+  const present = releasedMs === undefined ? waiting : undefined
   const others = slot.tasks.filter((task) => task !== present)
-  const startAfterMs = (present ?? retry)?.startAfterMs
+  const startAfterMs = releasedMs ?? (present ?? retry)?.startAfterMs
   const startMs = Math.max(
     startsAtMs(view, others, startAfterMs, present?.createdAtMs ?? nowMs),
     fencedUntilMs(view, others, silence, nowMs),
   )
   const isDue = startMs <= nowMs
-  if (present === undefined) changes.create(slot.number, isDue ? 'running' : 'ready', startAfterMs, node)
+  if (present === undefined) changes.create(slot.number, isDue ? 'running' : 'ready', startAfterMs, node, waiting?.specVersion)
   else if (isDue) changes.run(present)
   return isDue ? undefined : startMs
 }
