@@ -73,7 +73,7 @@ export type { Problem, ProblemList } from './contract/problems.js'
 export type { StackChange, StackRelease } from './contract/releases.js'
 export type { ServiceVersion } from './contract/rollouts.js'
 export type { Certificate, Certificates, Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'
-export type { Canary, JobStatus, PastRun, Rollout, Service } from './contract/service-state.js'
+export type { Canary, JobStatus, PastRun, Rollout, Scaling, Service } from './contract/service-state.js'
 export type {
   ReplaceOptions,
   SendOptions,
@@ -151,6 +151,7 @@ export {
   type UnitLogLine,
 } from './drivers/index.js'
 export type { KeyRole } from './model/access-key.js'
+export type { Autoscale, AutoscaleMetric, ScalingObstacle } from './model/autoscale.js'
 export type { CanaryPolicy, RequestCount, VersionCounts } from './model/canary.js'
 export type { HealthCheck, ReadyCheck } from './model/health.js'
 export type { AcmeOptions, Route } from './model/http-route.js'

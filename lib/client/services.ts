@@ -24,8 +24,10 @@ const hasUnsent = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {})
 export function servicesOver(calls: Calls): PlainCalls['services'] {
   const { caller, clock, warnings, checkWait, call, done, logs } = calls
   /** A spec without files is written at once, so that calls keep their order. */
-  const writing = (spec: ServiceSpec, o: WaitingCall | undefined, write: (spec: ServiceSpec) => Promise<Service>) =>
-    hasUnsent(spec) ? services.sendFiles(spec, signalOf(o)).then(write) : write(spec)
+  const writing = (spec: ServiceSpec, o: WaitingCall | undefined, write: (spec: ServiceSpec) => Promise<Service>) => {
+    warnings.ignoredReplicas('services', spec)
+    return hasUnsent(spec) ? services.sendFiles(spec, signalOf(o)).then(write) : write(spec)
+  }
   /** A plan sends nothing. Its spec keeps the caller's paths, so that `apply` sends them. */
   const planned = async (
     given: readonly ServiceSpec[],

@@ -5,6 +5,7 @@ import type { Field } from './fields.js'
 import type { Note, Place } from './note.js'
 import { type Findings, pathTo, refuse } from './notes.js'
 import { fieldAt } from './readers.js'
+import { entryOf } from './source.js'
 import { plainTaskPaths } from './task-keys.js'
 
 const nameCharsMax = 63
@@ -63,6 +64,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['dependsOn', 'depends_on'],
   ['preDeploy', 'x-skein-pre-deploy'],
   ['backup', 'x-skein-backup'],
+  ['autoscale', 'x-skein-autoscale'],
   ['labels', 'deploy.labels'],
   ['placement.constraints', 'deploy.placement.constraints'],
   ['placement.maxPerNode', 'deploy.placement.max_replicas_per_node'],
@@ -89,12 +91,22 @@ export function checkSpec(spec: ServiceSpec, service: Field, findings: Findings,
     if (leftOut.has(`${part}.${key}`)) return
     leftOut.add(`${part}.${key}`)
     rest = without(rest, part, key)
-    const keyPath = keyPathOf(specPath)
+    const keyPath = inDeployIfThere(keyPathOf(specPath), service)
     const path = keyPath === '' ? service.path : pathTo(service.path, keyPath)
     const why = whyOf(error, spec)
     if (named.some((each) => path.startsWith(each.path) || each.path.startsWith(path))) continue
     findings.problems.push({ path, line: fieldAt(service, ...keyPath.split(/[.[]/)).line, why })
   }
+}
+
+/** `x-skein-autoscale` may stand under `deploy`, or beside it. */
+function inDeployIfThere(keyPath: string, service: Field): string {
+  const key = 'x-skein-autoscale'
+  return keyPath.startsWith(key) &&
+    entryOf(fieldAt(service, 'deploy').source, key) !== undefined &&
+    entryOf(service.source, key) === undefined
+    ? `deploy.${keyPath}`
+    : keyPath
 }
 
 function whyOf({ message, detail: { path } }: SkeinError<'ERR_SKEIN_INVALID_SPEC'>, { name }: ServiceSpec): string {

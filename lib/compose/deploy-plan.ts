@@ -64,12 +64,22 @@ function meanTheSame(a: ServiceSpec, b: ServiceSpec): boolean {
 function meaningOf(spec: ServiceSpec): readonly unknown[] {
   const { update = {}, rollback = {}, availability, dependsOn = [], preDeploy, priority = 0 } = spec
   const dependencies = dependsOn.map(resolveDependency).sort((a, b) => (a.service < b.service ? -1 : 1))
-  return [resolveServiceSpec(spec).resolved, update, rollback, availability, dependencies, preDeploy, priority, spec.backup]
+  return [
+    resolveServiceSpec(spec).resolved,
+    update,
+    rollback,
+    availability,
+    dependencies,
+    preDeploy,
+    priority,
+    spec.backup,
+    spec.autoscale,
+  ]
 }
 
 /** The desired spec, with the current replica count and suspension if the file gives none, and the current order of unordered lists. */
 function keepingUnsaid(current: ServiceSpec, desired: ServiceSpec): ServiceSpec {
-  const isReplicated = current.mode?.replicas !== undefined
+  const isReplicated = current.mode?.replicas !== undefined && desired.autoscale === undefined
   const { task, placement, mode = isReplicated ? current.mode : undefined } = desired
   const networks = inOrderOf(current.task.networks, task.networks)
   const secrets = inOrderOf(current.task.secrets, task.secrets)

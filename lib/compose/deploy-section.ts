@@ -1,6 +1,8 @@
 /** Reads `deploy:` of a service. */
+
 import type { CanaryPolicy } from '../model/canary.js'
 import type { Placement, RestartPolicy, ServiceSpec } from '../model/service.js'
+import { readAutoscale } from './autoscale.js'
 import { type Field, readCount, readCpus, readDuration, readFlag, readMemory, readText, readTexts, wrong } from './fields.js'
 import { knownDeployKeys, knownReservationKeys } from './keys.js'
 import { type Findings, refuse, report, warn } from './notes.js'
@@ -29,6 +31,7 @@ export function deployReader(driver: { readonly runsContainer: boolean }) {
       rollback_config: policyReader<'pause' | 'continue', never>(readRollbackAction, (field, findings) =>
         report(field, 'a rollback has no canary', findings),
       ),
+      'x-skein-autoscale': readAutoscale,
       'x-skein-deadline': readDuration,
       'x-skein-min-running': readCount,
       'x-skein-parallel': readCount,

@@ -53,15 +53,20 @@ export function specOf(
   const implied = defined({ mode: isJob ? 'replicated-job' : undefined, replicas: given.scale })
   const mode = modeOf({ ...implied, ...deploy }, fieldAt(field, 'deploy'), findings)
   const minRunning = deploy['x-skein-min-running']
+  const autoscale = deploy['x-skein-autoscale'] ?? given['x-skein-autoscale']
+  const ignoresReplicas = autoscale !== undefined && mode?.replicas !== undefined
+  if (ignoresReplicas)
+    warn(fieldAt(field, 'deploy', 'replicas'), 'ignored, because `x-skein-autoscale` chooses the count', findings)
   return {
     name,
     labels: { ...deploy.labels, ...defined({ [imageLabel]: given.image }), [namespaceLabel]: context.stack },
     task,
     ...defined({
-      mode,
+      mode: ignoresReplicas ? undefined : mode,
+      autoscale,
       placement: deploy.placement,
       restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? { when: 'none' as const } : undefined),
-      ports: portsOf(service, task, findings),
+      ports: portsOf(service, task, findings) ?? (autoscale && exposedPorts(service)),
       routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, middlewares, findings)),
       drainMs: given['x-skein-drain'],
       priority: deploy['x-skein-priority'],
@@ -175,6 +180,12 @@ function portsOf({ given, driver, field }: FileService, task: TaskTemplate, find
   if (!isFixed || replicas <= 1 || placement?.maxPerNode === 1) return ports
   const remedy = 'write `- published: 8080` and listen on $PORT, or set `deploy.placement.max_replicas_per_node: 1`'
   return report(at, `replicas on one node cannot listen on the same port; ${remedy}`, findings)
+}
+
+/** A container needs no declared port to be called by name. Autoscaling asks for one, as the sign that the service has clients. */
+function exposedPorts({ given: { expose = [] } }: FileService): readonly Port[] | undefined {
+  const targets = expose.flatMap((text) => /^(\d{1,5})(?:\/tcp)?$/.exec(text)?.[1] ?? [])
+  return unlessEmpty(targets.map((target) => ({ target: Number(target) })))
 }
 
 /** Reports templates that the nodes would not expand. */

@@ -8,6 +8,7 @@ import {
   defaultCommandDriver,
   defaultImageDriver,
 } from '../model/driver-abilities.js'
+import { readAutoscale } from './autoscale.js'
 import { readBackup } from './backup.js'
 import { readCommand, readCommandOrEmpty } from './command.js'
 import { containerKeys } from './container.js'
@@ -133,6 +134,7 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     'x-skein-drain': readDuration,
     'x-skein-pre-deploy': readPreDeploy,
     'x-skein-backup': readBackup,
+    'x-skein-autoscale': readAutoscale,
   } satisfies Record<string, Reader<unknown>>
 }
 

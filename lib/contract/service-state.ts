@@ -1,5 +1,6 @@
 /** A service as callers see it, with the state of its rollout or job. */
 
+import type { ScalingObstacle } from '../model/autoscale.js'
 import type { VersionCounts } from '../model/canary.js'
 import type { RunState } from '../model/job-run.js'
 import type { ResolvedPort } from '../model/port.js'
@@ -28,6 +29,10 @@ export interface Service extends Meta {
   readonly running: number
   /** Only with a ready check: the running tasks that pass it. */
   readonly ready?: number
+  /** The service has `autoscale.min: 0` and no replica. The next request or connection wakes it. */
+  readonly asleep?: true
+  /** Only with `spec.autoscale`. `desired` is the count that it has chosen. */
+  readonly scaling?: Scaling
   /** Only for a job: its runs. */
   readonly job?: JobStatus
   /** Set while a dependency or the pre-deploy task holds back the current version. `stuck`: no progress is in sight. */
@@ -39,6 +44,16 @@ export interface Service extends Meta {
   }
   /** Why the current version has no tasks, why a task is not ready, or why the job failed. */
   readonly why?: string
+}
+
+/** The latest decision about the count of a service with `autoscale`. */
+export interface Scaling {
+  /** When the count last changed. */
+  readonly changedAt: Date
+  /** Why it changed, with the figures. */
+  readonly reason: string
+  /** Set while the service cannot follow its load. */
+  readonly obstacle?: ScalingObstacle
 }
 
 /** The latest change of a service to another version. */

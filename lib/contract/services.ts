@@ -93,6 +93,7 @@ export interface Services extends ServiceRollouts {
   replace(ref: string, spec: ServiceSpec, version: Version, o?: ReplaceOptions): Promise<Service>
   /**
    * Sets the replica count. Like `update` and `replace`, it resets exhausted restart attempts even if nothing changes.
+   * @throws ERR_SKEIN_PRECONDITION if the service has `autoscale`
    * @example
    * await cluster.services.scale('web', 5, { wait: true })
    */

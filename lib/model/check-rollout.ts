@@ -16,6 +16,7 @@ export function refuseContradictoryRollout(spec: ServiceSpec): void {
     if (spec[key]?.order !== 'start-first' || spec.task.selfFenceAfterMs === undefined) continue
     throw invalid(`${key}.order`, 'expected stop-first, because a task with selfFenceAfterMs must never run twice', 'start-first')
   }
+  if (spec.autoscale !== undefined) return
   const { mode = { replicas: 1 }, availability: { minRunning } = { minRunning: 0 } } = spec
   // Scaling to zero switches a service off, and needs no change to its budget.
   if (typeof mode !== 'object' || !('replicas' in mode) || mode.replicas === 0 || minRunning <= mode.replicas) return

@@ -12,11 +12,14 @@ import { invalid } from './validate.js'
 
 /**
  * Validates a spec for storing. Lists that are equivalent to those of the current spec keep their current order.
+ * With `autoscale`, the replicas are dropped.
  * @param was The service's current spec, if any. An unchanged restart policy is not checked again.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
 export function newServiceSpec(given: unknown, was?: ServiceSpec): ServiceSpec {
-  const { spec, resolved } = resolveServiceSpec(given)
+  const { spec: whole, resolved } = resolveServiceSpec(given)
+  const { mode: _ignored, ...withoutReplicas } = whole
+  const spec = whole.autoscale === undefined ? whole : withoutReplicas
   if (was !== undefined) refuseModeChange(was, spec)
   if (was === undefined || !isDeepStrictEqual(spec.restart, was.restart)) refuseLimitOutOfReach(resolved)
   return markChecked(was === undefined ? spec : inOrderOf(was, spec))

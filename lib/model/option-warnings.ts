@@ -1,6 +1,9 @@
 /** Reports options that do not do what the caller meant, in calls that earlier releases accepted. The calls proceed. */
+
 import { inspect } from 'node:util'
 import type { Logger } from '../base/logger.js'
+import { ignoredReplicasText } from './autoscale.js'
+import type { ServiceSpec } from './service.js'
 
 /** Warns once for each call and option, so that a call in a loop cannot flood the log. */
 export class OptionWarnings {
@@ -30,6 +33,12 @@ export class OptionWarnings {
     if (!value || value === true) return
     const got = inspect(value, { maxStringLength: 60, maxArrayLength: 3, depth: 0 })
     this.#warn(call, option, `${call}: ${option}: expected true or false, got ${got}; ${effect}`)
+  }
+
+  /** Warns of a count beside `autoscale`. The spec may not have been validated yet. */
+  ignoredReplicas(call: string, spec: Partial<ServiceSpec> | undefined): void {
+    if (spec?.autoscale && spec.mode?.replicas !== undefined)
+      this.#warn(call, 'mode.replicas', `${call}: ${ignoredReplicasText(String(spec.name))}`)
   }
 
   #warn(call: string, option: string, words: string): void {

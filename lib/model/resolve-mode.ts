@@ -1,5 +1,6 @@
 /** Validates the mode of a service and fills in its defaults. */
 
+import { scalesByItself } from './autoscale.js'
 import { cronFault, defaultTimezone, timezoneFault } from './cron.js'
 import { modeName, type ResolvedMode, replicasMax, type ServiceMode } from './mode.js'
 import type { RestartPolicy, ServiceSpec } from './service.js'
@@ -42,7 +43,8 @@ export function refuseModeChange(was: ServiceSpec, spec: ServiceSpec): void {
 }
 
 /** Scaling a job sets its completions, as in Swarm. */
-export function scaledMode({ name, mode }: ServiceSpec, replicas: number): ServiceMode {
+export function scaledMode({ name, mode, autoscale }: ServiceSpec, replicas: number): ServiceMode {
+  if (autoscale !== undefined) throw scalesByItself(name, autoscale)
   if (typeof mode === 'string' || mode?.job === 'global') {
     throw invalid(
       'mode',

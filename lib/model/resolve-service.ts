@@ -1,5 +1,7 @@
 /** Validates a user's service spec and fills in its defaults. */
 
+import { leastAwake } from './autoscale.js'
+import { checkAutoscale } from './check-autoscale.js'
 import { checkBackup } from './check-backup.js'
 import { checkContainerTask } from './check-container.js'
 import { checkFiles } from './check-files.js'
@@ -63,6 +65,7 @@ export function resolveServiceSpec(
   checkScopedMounts(resolved.task)
   checkHealth(spec, resolved.task.ports ?? [])
   checkBackup(spec, resolved)
+  checkAutoscale(spec, resolved)
   parseConstraints(resolved.placement.constraints)
   parseSpread(resolved.placement.spread)
   refuseContradictoryRollout(spec)
@@ -108,7 +111,8 @@ function fillDefaults(spec: ServiceSpec, idOf: IdFinder, namespace: string | und
     name,
     labels,
     task: { ...findTask(task, idOf), ...scopeFields(idOf, namespace) },
-    mode: resolveMode(mode),
+    // The store replaces the count of an existing service by its present count.
+    mode: spec.autoscale === undefined ? resolveMode(mode) : { replicas: leastAwake(spec) },
     placement: withDefaults(specFields.placement.fields, placement),
     restart: { ...withDefaults(specFields.restart.fields, restart), ...(mode?.job && jobRestart(restart)) },
   }

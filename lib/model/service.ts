@@ -1,6 +1,7 @@
 /** The desired state of a service: its spec and its record. `resolveServiceSpec` fills in the defaults. */
 
 import { isDeepStrictEqual } from 'node:util'
+import type { Autoscale, Autoscaled } from './autoscale.js'
 import type { ContainerSettings } from './container.js'
 import type { HealthCheck, ReadyCheck } from './health.js'
 import type { ResolvedRoute, Route } from './http-route.js'
@@ -131,6 +132,8 @@ export interface ServiceSpec {
    * of mode to another.
    */
   readonly mode?: ServiceMode
+  /** Lets the load choose the number of replicas. `mode.replicas` is then ignored. A change replaces no task. */
+  readonly autoscale?: Autoscale
   /** Services that must be ready before the tasks of a new version start. At most 64. */
   readonly dependsOn?: readonly (string | Dependency)[]
   /** A command, such as a migration, that must succeed once before the tasks of a new version start. */
@@ -246,6 +249,8 @@ export interface Service extends InNamespace {
   /** When a run of the job last succeeded. */
   readonly succeededAtMs?: number
   readonly skipped?: SkippedTimes
+  /** Set while the spec has `autoscale`. */
+  readonly autoscaled?: Autoscaled
 }
 
 /** What `services.ensure` remembers. See `model/ensure`. */
@@ -256,9 +261,9 @@ export interface Ensured {
   readonly replicas: number
 }
 
-/** True if the specs differ, but only in their labels or replicas. */
+/** True if the specs differ, but only in their labels, replicas or `autoscale`. */
 export function isScaledOrRelabelled(was: ServiceSpec, spec: ServiceSpec): boolean {
-  const rest = ({ labels: _labels, mode: _mode, ...others }: ServiceSpec) => others
+  const rest = ({ labels: _labels, mode: _mode, autoscale: _autoscale, ...others }: ServiceSpec) => others
   return !isDeepStrictEqual(was, spec) && isDeepStrictEqual(rest(was), rest(spec))
 }
 

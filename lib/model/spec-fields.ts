@@ -5,6 +5,7 @@
  * Rules that relate several fields are in `resolve-service`.
  */
 
+import { type Autoscale, type AutoscaleMetric, autoscaleDefaults, wakeTimeoutMsMax } from './autoscale.js'
 import { blobDigestForm, blobDigestWords } from './blob.js'
 import { type CanaryPolicy, canaryDefaults } from './canary.js'
 import type { ContainerSettings } from './container.js'
@@ -424,6 +425,42 @@ const mode = {
   },
 } as const
 
+const metric = {
+  name: {
+    level: 5,
+    change: 'keep',
+    tenant: true,
+    isRequired: true,
+    schema: text(/^[A-Za-z_:][\w:]{0,199}$/, 'the name of a gauge, such as jobs_waiting'),
+  },
+  target: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: number(0.001, 1e15, 'for each replica') },
+  path: { level: 5, change: 'keep', tenant: true, schema: http.path.schema, default: autoscaleDefaults.metricPath },
+  port: { level: 5, change: 'keep', tenant: true, schema: probedPort },
+} as const satisfies Table<AutoscaleMetric>
+
+const autoscale = {
+  min: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: wholeNumber(0, replicasMax, 'the fewest replicas') },
+  max: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: wholeNumber(1, replicasMax, 'the most replicas') },
+  cpu: { level: 5, change: 'keep', tenant: true, schema: number(1, 10_000, 'percent of the reserved CPUs, such as 70') },
+  memory: { level: 5, change: 'keep', tenant: true, schema: number(1, 10_000, 'percent of the reserved memory, such as 70') },
+  requestsPerSecond: { level: 5, change: 'keep', tenant: true, schema: number(0.001, 10_000_000, 'for each replica') },
+  metric: { level: 5, change: 'keep', tenant: true, fields: metric },
+  downAfterMs: {
+    level: 5,
+    change: 'keep',
+    tenant: true,
+    schema: wholeNumber(1_000, dayMs, 'milliseconds'),
+    default: autoscaleDefaults.downAfterMs,
+  },
+  wakeTimeoutMs: {
+    level: 5,
+    change: 'keep',
+    tenant: true,
+    schema: wholeNumber(1, wakeTimeoutMsMax, 'milliseconds'),
+    default: autoscaleDefaults.wakeTimeoutMs,
+  },
+} as const satisfies Table<Autoscale>
+
 const dependency = {
   service: { level: 3, change: 'keep', tenant: true, isRequired: true, schema: serviceName },
   condition: {
@@ -573,6 +610,7 @@ export const specFields = {
     schema: (each: Schema) => listOf(textOr(serviceName, each), 64, 'services, each a name or { service, condition }'),
     fields: dependency,
   },
+  autoscale: { level: 5, change: 'keep', tenant: true, fields: autoscale },
   preDeploy: { level: 3, change: 'keep', tenant: true, fields: preDeploy },
   backup: { level: 5, change: 'keep', tenant: true, fields: backup },
   placement: { level: 1, change: 'version', tenant: true, fields: placement },

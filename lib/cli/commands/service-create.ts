@@ -6,6 +6,7 @@ import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { ReadFile } from '../../compose/contents.js'
 import { loadEnvFile } from '../../compose/load-env-file.js'
+import { ignoredReplicasText } from '../../model/autoscale.js'
 import type { ServiceSpec } from '../../model/service.js'
 import type { ExitCode } from '../exit-codes.js'
 import { sayRemark } from '../progress.js'
@@ -70,7 +71,9 @@ export async function specFrom(session: Session, command: readonly string[], opt
   const isJob = (options.schedule ?? options.maxConcurrent ?? options.jobDeadline) !== undefined
   const mode = modes[options.mode ?? (isJob ? 'replicated-job' : 'replicated')]
   const bare = { name, task: command.length === 0 ? {} : { command }, ...(mode && { mode }) }
-  return await checked(changeSpec(bare, changesFrom('create', options, { ...world, fileEnv })))
+  const spec = await checked(changeSpec(bare, changesFrom('create', options, { ...world, fileEnv })))
+  if (spec.autoscale !== undefined && options.replicas !== undefined) session.output.say(`warning: ${ignoredReplicasText(name)}`)
+  return spec
 }
 
 /** Validates locally, so that mistakes are reported even without a cluster. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Command, type ParseOptionsResult } from 'commander'
 import { SkeinError } from '../../base/errors.js'
+import { ignoredReplicasText, scalesByItself } from '../../model/autoscale.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../plan-text.js'
@@ -74,13 +75,24 @@ async function changeSettings(
   const given = command.length === 0 ? options : { ...options, args: command }
   const changes = changesFrom('update', given, { ...world, fileEnv })
   return write(session, ref, options, {
-    change: (spec) => changeSpec(spec, changes),
-    isScale: changes.length > 0 && changes.every(({ setting }) => setting.path[0] === 'labels' || setting.path[0] === 'mode'),
-    remarks: (before) => missingNames(before, changes).map((name) => `${name}: there is none to take away`),
+    change: (spec) => {
+      // By itself, `--replicas` is a scale, which a service with `autoscale` refuses.
+      if (changes.length === 1 && options.replicas !== undefined && spec.autoscale !== undefined)
+        throw scalesByItself(spec.name, spec.autoscale)
+      return changeSpec(spec, changes)
+    },
+    isScale:
+      changes.length > 0 && changes.every(({ setting }) => ['labels', 'mode', 'autoscale'].includes(setting.path[0] ?? '')),
+    remarks: (before) => [
+      ...missingNames(before, changes).map((name) => `${name}: there is none to take away`),
+      ...(options.replicas !== undefined && changeSpec(before, changes).autoscale
+        ? [`warning: ${ignoredReplicasText(before.name)}`]
+        : []),
+    ],
   })
 }
 
-/** Replaces the spec with what `create` would build. Replicas and labels stay, because `scale` and stacks manage them. */
+/** Replaces the spec with what `create` would build. Replicas, autoscaling and labels stay, because `scale` and stacks manage them. */
 async function replaceSpec(
   session: Session,
   command: readonly string[],
@@ -92,8 +104,9 @@ async function replaceSpec(
     throw invalid(`expected a command after --name ${ref}; to change single settings: skein service update ${ref} --flag …`)
   const given = await specFrom(session, command, options)
   return write(session, ref, options, {
-    change: ({ name, labels, mode }) => ({
+    change: ({ name, labels, mode, autoscale }) => ({
       ...(mode !== undefined && { mode }),
+      ...(autoscale !== undefined && options.replicas === undefined && { autoscale }),
       ...given,
       name, // `--name` may have been an id
       labels: { ...labels, ...given.labels },

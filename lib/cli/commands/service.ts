@@ -24,6 +24,7 @@ import { scheduleLines } from './job.js'
 import { addLogOptions, type LogFlags, logOptions, printLogs } from './logs.js'
 import { removeEach } from './remove-each.js'
 import { rollBack } from './rollout.js'
+import { addAutoscaleCommand } from './service-autoscale.js'
 import { createService, runImage } from './service-create.js'
 import { addServiceRun } from './service-run.js'
 import { UpdateCommand, updateService } from './service-update.js'
@@ -66,6 +67,7 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Fla
   add('scale <service=n...>', 'change how many tasks run, and wait until they run or have ended')
     .option('-d, --detach', 'do not wait')
     .action(act(scale))
+  addAutoscaleCommand(service, act, surroundings)
   add('restart <service...>', 'replace all tasks one by one, start what had given up or run a job now, and wait')
     .option('-d, --detach', 'do not wait')
     .action(act(restart))
@@ -121,6 +123,8 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
   const service = await cluster.services.get(ref, session.call)
   const { id, name, why } = service
   if (why !== undefined) session.output.say(`${name}: ${why}`)
+  if (service.asleep) session.output.say(`${name} is asleep; the next request or connection wakes it`)
+  if (service.scaling?.obstacle) session.output.say(`${name}: ${service.scaling.obstacle.text}`)
   for (const line of scheduleLines(service)) session.output.say(line)
   const tasks = await cluster.tasks.list({ service: id }, session.call)
   session.output.list(

@@ -21,7 +21,9 @@ export type Change =
  */
 export function changeSpec(spec: ServiceSpec, changes: readonly Change[]): ServiceSpec {
   const inOrder = [...changes].sort((a, b) => Number(b.type === 'remove') - Number(a.type === 'remove'))
-  const changed = inOrder.reduce<ServiceSpec>(applyChange, spec)
+  const flagged = inOrder.reduce<ServiceSpec>(applyChange, spec)
+  const lacksMin = flagged.autoscale !== undefined && flagged.autoscale.min === undefined
+  const changed = lacksMin ? withValueAt(flagged, ['autoscale', 'min'], 1) : flagged
   return isContainer(changed.task) ? asContainer(changed) : asProcess(changed)
 }
 

@@ -1,7 +1,9 @@
 /** Turns the table of settings into commander options, and parsed options into changes of a spec. */
+
 import { type Command, InvalidArgumentError, Option, type OptionValues } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import { gathered } from '../flags.js'
+import { autoscalePrefix, autoscaleSettings } from './autoscale-settings.js'
 import type { Change } from './change.js'
 import { mountIn } from './long-flags.js'
 import type { FlagWorld, ListSetting, Setting, ValueSetting } from './setting.js'
@@ -50,6 +52,23 @@ export function addChangeOptions(command: Command, surroundings: FlagWorld): Com
     }
   }
   return command.addOption(envFileOption())
+}
+
+/** The flags of `service autoscale`. */
+export function addAutoscaleOptions(command: Command, surroundings: FlagWorld): Command {
+  for (const setting of autoscaleSettings) {
+    const short = { ...setting, flag: setting.flag.slice(autoscalePrefix.length) }
+    command.addOption(valueOption(short, surroundings, setting.removes === 'autoscale' ? [] : setting.none))
+  }
+  return command
+}
+
+/** The changes that the flags of `service autoscale` ask for. */
+export function autoscaleChangesFrom(options: OptionValues): readonly Change[] {
+  return autoscaleSettings.flatMap((setting): readonly Change[] => {
+    const value: unknown = options[attributeOf(setting.flag.slice(autoscalePrefix.length))]
+    return value === undefined ? [] : [{ type: 'set', setting, value: value instanceof Nothing ? undefined : value }]
+  })
 }
 
 /**

@@ -5,9 +5,11 @@
  * A setting is a single value, a list or a map. A single value has the same flag everywhere. Lists and maps follow Docker:
  * `--env` in `create`, and `--env-add` and `--env-rm` in an update.
  */
+
 import { resolve } from 'node:path'
 import type { ConfigUse, SecretUse } from '../../model/service.js'
 import { integer, pairOf, spreadOf } from '../flags.js'
+import { autoscaleSettings } from './autoscale-settings.js'
 import { containerSettings, portSetting, routeSetting } from './container-settings.js'
 import { configUse, secretUse } from './payload-flag.js'
 import { healthSettings, jobSettings, rolloutSettings } from './rollout-settings.js'
@@ -285,6 +287,7 @@ export const settings: readonly Setting[] = [
   ...inGroup('Containers:', containerSettings),
   ...inGroup('Health:', healthSettings),
   ...inGroup('Rollouts:', rolloutSettings),
+  ...inGroup('Autoscaling:', autoscaleSettings),
   ...inGroup('Jobs:', jobSettings),
 ]
 

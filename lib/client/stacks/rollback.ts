@@ -62,7 +62,7 @@ async function restoredStack(
 /** What a deploy leaves alone, a rollback leaves alone too: a scale that the files do not state, and the suspension of a schedule. */
 function keepingOperatorsChoices(spec: ServiceSpec, present: ServiceSpec | undefined, isScaled: boolean): ServiceSpec {
   const { mode = { replicas: 1 } } = spec
-  if (present === undefined || mode === 'global') return spec
+  if (present === undefined || mode === 'global' || spec.autoscale !== undefined) return spec
   if (mode.schedule !== undefined) {
     if (present.mode?.schedule === undefined) return spec
     const [{ suspended: _then, ...schedule }, { suspended }] = [mode.schedule, present.mode.schedule]

@@ -201,7 +201,8 @@ export class ServiceWriter {
         this.#current.delete(name)
         continue
       }
-      await this.#put({ ...yielding(spec, this.#wantedBesides(name)), mode: { replicas: 0 } })
+      const { autoscale: _autoscale, ...fixed } = spec
+      await this.#put({ ...yielding(fixed, this.#wantedBesides(name)), mode: { replicas: 0 } })
       const goal = { type: 'converged', service: id } as const
       await reachAll(this.#flow, [{ name, goal }])
     }

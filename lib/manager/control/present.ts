@@ -7,6 +7,7 @@ import { homeOf, type Principal } from '../../contract/principal.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import type { KeyObject } from '../../contract/watch.js'
+import type { Autoscaled } from '../../model/autoscale.js'
 import { openCanaryOf } from '../../model/canary.js'
 import { driverTroubles } from '../../model/driver-status.js'
 import { isUnready } from '../../model/health.js'
@@ -50,8 +51,16 @@ export function presentService(view: View, service: ServiceRecord): Service {
     specVersion: service.specVersion,
     ...(service.spec.task.ready && presentReadiness(view, service, running)),
     ...presentMode(view, service),
+    ...(service.autoscaled && presentScaling(service.autoscaled)),
     ...(service.rollout && presentRollout(view, service, service.rollout)),
     running,
+  }
+}
+
+function presentScaling({ replicas, atMs, reason, obstacle }: Autoscaled): Pick<Service, 'asleep' | 'scaling'> {
+  return {
+    ...(replicas === 0 && { asleep: true }),
+    scaling: { changedAt: new Date(atMs), reason, ...(obstacle && { obstacle }) },
   }
 }
 

@@ -102,7 +102,8 @@ export function refuseUpdateOverBudget(view: View, was: Service, spec: ServiceSp
   const minRunning = spec.availability?.minRunning ?? 0
   if (minRunning === 0 || view.runningOfService(was.id).size === 0 || isDeepStrictEqual(was.spec.task, spec.task)) return
   const { resolved } = resolveServiceSpec(spec, undefined, was.namespace)
-  const { replicas } = resolved.mode
+  // The autoscaler adds the replica that a stop-first update needs.
+  const replicas = spec.autoscale?.max ?? resolved.mode.replicas
   if (minRunning !== replicas) return
   if (policyOf({ spec }, resolved).order === 'start-first') return
   const words = `lets none of the ${replicas} tasks stop, so a stop-first update cannot begin; expected at most ${replicas - 1}, or update.order start-first`

@@ -3,10 +3,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
 import { openCanaryOf } from '../../model/canary.js'
+import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { hasEnded, lastGood, type RollbackCause } from '../../model/rollout.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
 import { admitService } from '../../store/nouns/namespace/admit.js'
+import { countAfterWrite, keepingCount, withReplicas } from '../../store/nouns/service/autoscale.js'
 import { resolveIn } from '../../store/nouns/service/ops.js'
 import { claimPorts } from '../../store/nouns/service/published-ports.js'
 import type { View } from '../../store/view.js'
@@ -85,9 +87,10 @@ function defaultTarget(view: View, service: Service): number | undefined {
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the version needs something that is gone, taken, closed or over a quota
  */
 export function rollbackOp(view: View, service: Service, rollback: RollbackCause): Op {
-  const spec = restoredSpec(view, service, rollback.to)
+  const spec = keepingCount(service, restoredSpec(view, service, rollback.to))
+  const count = countAfterWrite(view, service, spec, { isNewVersion: true, atMs: 0 })
   try {
-    const { resolved } = resolveIn(view, service.namespace, spec)
+    const resolved = withReplicas(resolveIn(view, service.namespace, spec).resolved, count?.replicas)
     admitService(view, { id: service.id, spec, resolved, isRescue: rollback.failure !== undefined })
     claimPorts(view, service.id, resolved)
   } catch (error) {
@@ -102,6 +105,17 @@ export function rollbackOp(view: View, service: Service, rollback: RollbackCause
 function restoredSpec(view: View, { id, spec, scaledVersion = 0 }: Service, specVersion: number): ServiceSpec {
   const source = view.spec(id, specVersion)?.source ?? spec
   if (scaledVersion <= specVersion) return source
-  const { mode: _mode, availability: _availability, ...rest } = source
-  return { ...rest, ...(spec.mode && { mode: spec.mode }), ...(spec.availability && { availability: spec.availability }) }
+  const { mode: _mode, availability: _availability, autoscale: _autoscale, ...rest } = source
+  const { mode, availability, autoscale } = spec
+  const scaled = { ...rest, ...(mode && { mode }), ...(availability && { availability }), ...(autoscale && { autoscale }) }
+  return autoscale === undefined || isValid(scaled) ? scaled : source
+}
+
+/** The present `autoscale` may need a reservation or a port that the kept version lacks. */
+function isValid(spec: ServiceSpec): boolean {
+  try {
+    return resolveServiceSpec(spec) !== undefined
+  } catch {
+    return false
+  }
 }

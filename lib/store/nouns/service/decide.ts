@@ -8,6 +8,7 @@ import { haveSameVersion } from '../../../model/spec-change.js'
 import { addsBound } from '../../../model/task-defaults.js'
 import type { Op } from '../../command.js'
 import type { View } from '../../view.js'
+import { keepingCount } from './autoscale.js'
 import { packSpec } from './forms.js'
 import { changedSince, renamed, resolveIn } from './ops.js'
 
@@ -37,7 +38,7 @@ function decideUpdate(view: View, op: OpOf<'service.update'>): readonly Op[] {
   const was = view.service(id)
   if (was === undefined) return [op] // apply reports the missing service
   if (ifVersion !== undefined && ifVersion !== was.version) throw changedSince(was, ifVersion)
-  const { spec, resolved } = resolveIn(view, was.namespace, given)
+  const { spec, resolved } = resolveIn(view, was.namespace, keepingCount(was, given))
   if (spec.name !== was.spec.name) throw renamed(was, spec.name)
   if (rollback !== undefined)
     return [{ op: 'service.write', id, spec, resolved: packSpec(resolved), was: was.version, isNewSpec: true, rollback }]

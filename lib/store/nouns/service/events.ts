@@ -13,10 +13,13 @@ export function describeService(was: Service | undefined, now: Service | undefin
   }
   const { name } = now.spec
   const fields = was.spec === now.spec ? [] : changedFields(was.spec, now.spec)
-  const [from, to] = [givenReplicas(was.spec), givenReplicas(now.spec)]
+  const [from, to] = [replicasOf(was), replicasOf(now)]
   const isScaled = from !== undefined && to !== undefined && from !== to
-  const others = isScaled ? fields.filter((field) => field !== 'mode') : fields
-  if (isScaled) note('service', 'scaled', name, `${from} to ${to}`)
+  const others = isScaled || now.autoscaled ? fields.filter((field) => field !== 'mode') : fields
+  if (isScaled && now.autoscaled) note('service', 'autoscaled', name, `${from} to ${to}: ${now.autoscaled.reason}`)
+  else if (isScaled) note('service', 'scaled', name, `${from} to ${to}`)
+  const { obstacle } = now.autoscaled ?? {}
+  if (obstacle !== undefined && obstacle.text !== was.autoscaled?.obstacle?.text) note('service', 'limited', name, obstacle.text)
   const isScheduledRun = now.runs !== was.runs && now.specVersion !== was.specVersion
   if (others.length > 0) note('service', 'updated', name, others.join(', '))
   else if (now.specVersion !== was.specVersion && now.restartedVersion === now.specVersion && !isScheduledRun)
@@ -29,6 +32,10 @@ export function describeService(was: Service | undefined, now: Service | undefin
   const { stage, reason } = rollout.canary
   if (stage === 'watching') note('rollout', 'canary', name, `version ${rollout.specVersion}: the canaries are ready`)
   if (stage === 'promoted') note('rollout', 'promoted', name, `version ${rollout.specVersion}: ${reason}`)
+}
+
+function replicasOf({ autoscaled, spec }: Service): number | undefined {
+  return autoscaled?.replicas ?? givenReplicas(spec)
 }
 
 function describeRuns(was: Service, { spec: { name }, runs = [], skipped }: Service, note: Note): void {

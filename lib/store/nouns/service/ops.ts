@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
+import type { Autoscaled } from '../../../model/autoscale.js'
 import { blobsOfTask } from '../../../model/blob.js'
 import { remembered } from '../../../model/ensure.js'
 import { secretsOfRoutes } from '../../../model/http-route.js'
@@ -20,6 +21,7 @@ import type { View } from '../../view.js'
 import { useBlobs } from '../blob/ops.js'
 import { admitService, behindWall } from '../namespace/admit.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { countAfterWrite, withCount, withReplicas } from './autoscale.js'
 import { unpackSpec } from './forms.js'
 import { slotKey, specKey } from './keys.js'
 import { claimPorts } from './published-ports.js'
@@ -81,8 +83,13 @@ export const serviceOps = {
       version: draft.version,
     }
     const resolved = draft.tables.spec(id, was.specVersion)
-    draft.write({ kind: 'service', key: id, record: tasks === 'all' ? withRollout(draft, was, record) : record })
-    draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
+    const count = countAfterWrite(draft.tables, was, was.spec, { isNewVersion: tasks === 'all', atMs: draft.atMs })
+    draft.write({
+      kind: 'service',
+      key: id,
+      record: withCount(tasks === 'all' ? withRollout(draft, was, record) : record, count),
+    })
+    draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved && withReplicas(resolved, count?.replicas) })
     forgetSpecsOf(draft, was)
   }),
   /**
@@ -106,18 +113,19 @@ export const serviceOps = {
     },
     (draft, op) => {
       const { id, spec, resolved: packed, was: version, isNewSpec, rollback } = op
-      const wanted = unpackSpec(packed, spec)
+      const count = countAfterWrite(draft.tables, draft.tables.service(id), spec, { isNewVersion: isNewSpec, atMs: draft.atMs })
+      const wanted = withReplicas(unpackSpec(packed, spec), count?.replicas)
       admitService(draft.tables, { id, spec, resolved: wanted, isRescue: rollback?.failure !== undefined, atMs: draft.atMs })
       const resolved = claimPorts(draft.tables, id, wanted)
       refuseMissing(draft, resolved)
       useBlobs(draft, blobsOfTask(resolved.task), resolved.task.namespace)
       if (version === undefined) {
-        addService(draft, id, spec, resolved)
+        addService(draft, id, spec, resolved, count)
         return
       }
       const was = serviceOf(draft, id)
       if (version !== was.version) throw changedSince(was, version)
-      replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback)
+      replaceSpec(draft, was, spec, resolved, isNewSpec ? was.specVersion + 1 : was.specVersion, rollback, count)
     },
     ({ spec }) => needOfSpec(spec),
   ),
@@ -152,7 +160,7 @@ export const serviceOps = {
   ),
 }
 
-function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: ResolvedServiceSpec): void {
+function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: ResolvedServiceSpec, count?: Autoscaled): void {
   const { namespace } = resolved.task
   checkNamespace(draft.tables, namespace)
   // A removed service's id is taken for as long as its tasks remain.
@@ -177,7 +185,7 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
     preDeployedVersion: undefined,
     ...inNamespace(namespace),
   }
-  draft.write({ kind: 'service', key: id, record })
+  draft.write({ kind: 'service', key: id, record: withCount(record, count) })
   draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })
 }
 
@@ -205,6 +213,7 @@ function replaceSpec(
   resolved: ResolvedServiceSpec,
   specVersion: number,
   rollback: RollbackCause | undefined,
+  count?: Autoscaled,
 ): void {
   const { id } = was
   const same = spec.task.image === was.spec.task.image && inheritedImageVolumes(was, specVersion)
@@ -217,7 +226,7 @@ function replaceSpec(
     updatedAtMs: draft.atMs,
     version: draft.version,
   }
-  draft.write({ kind: 'service', key: id, record: withRollout(draft, was, record, rollback, resolved) })
+  draft.write({ kind: 'service', key: id, record: withCount(withRollout(draft, was, record, rollback, resolved), count) })
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
   forgetSpecsOf(draft, was)
 }

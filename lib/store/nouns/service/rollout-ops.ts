@@ -118,7 +118,9 @@ export function withRollout(
   const { specVersion } = next
   if (specVersion === was.specVersion)
     return promotedIfDropped(
-      isDeepStrictEqual(was.spec.mode, next.spec.mode) ? next : { ...next, scaledVersion: specVersion },
+      isDeepStrictEqual([was.spec.mode, was.spec.autoscale], [next.spec.mode, next.spec.autoscale])
+        ? next
+        : { ...next, scaledVersion: specVersion },
       was,
     )
 

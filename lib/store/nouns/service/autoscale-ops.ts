@@ -1,0 +1,35 @@
+/** The operation by which the leader scales a service. Pure. */
+import { scalingObstacleKinds } from '../../../model/autoscale.js'
+import { natural, object, oneOf, optional, string } from '../../../wire/decode.js'
+import { operation } from '../../operation.js'
+import { admitService } from '../namespace/admit.js'
+import { withReplicas } from './autoscale.js'
+import { specKey } from './keys.js'
+
+export const autoscaleOps = {
+  /** Sets the count and the obstacle. Skips a decision whose spec or count has changed since it was made. */
+  'service.autoscaled': operation(
+    {
+      level: 5,
+      fields: {
+        id: string,
+        version: natural,
+        from: natural,
+        to: natural,
+        reason: string,
+        obstacle: optional(object({ kind: oneOf(...scalingObstacleKinds), text: string })),
+      },
+    },
+    (draft, { id, version, from, to, reason, obstacle }) => {
+      const { tables, atMs } = draft
+      const was = tables.service(id)
+      const present = was && tables.spec(id, was.specVersion)
+      if (was?.version !== version || was.autoscaled?.replicas !== from || present === undefined) return
+      const { obstacle: _outdated, ...count } = from === to ? was.autoscaled : { ...was.autoscaled, replicas: to, atMs, reason }
+      const resolved = withReplicas(present, to)
+      if (to > from) admitService(tables, { id, spec: was.spec, resolved, isRescue: false })
+      draft.write({ kind: 'service', key: id, record: { ...was, autoscaled: { ...count, ...(obstacle && { obstacle }) } } })
+      if (from !== to) draft.write({ kind: 'spec', key: specKey(id, was.specVersion), record: resolved })
+    },
+  ),
+}
