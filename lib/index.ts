@@ -115,6 +115,20 @@ export type {
   VolumeTransfer,
   VolumeTransfers,
 } from './contract/transfers.js'
+export type {
+  ClusterUsage,
+  GaugeUsage,
+  HostUsage,
+  LiveUsage,
+  NodeUsage,
+  ServiceUsage,
+  TaskUsage,
+  TaskUsageList,
+  Usage,
+  UsageFigures,
+  UsageHistory,
+  UsagePoint,
+} from './contract/usage.js'
 export type { Volume, VolumeCopy, Volumes } from './contract/volumes.js'
 export type {
   GoalOutcome,

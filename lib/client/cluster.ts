@@ -28,6 +28,7 @@ import { releasesOver } from './releases.js'
 import { servicesOver } from './services.js'
 import { tasksOver } from './tasks.js'
 import { topicsOver } from './topics/topics.js'
+import { usageOver } from './usage.js'
 import { addressesOf } from './why.js'
 import type { PlainCalls } from './workflow.js'
 import { withWorkflows } from './workflows.js'
@@ -57,6 +58,7 @@ export function clusterOver(
     access: accessOver(calls),
     namespaces: namespacesOver(calls),
     networks: networksOver(calls),
+    usage: usageOver(calls),
     certificates: certificatesOver(calls),
     releases: releasesOver(calls),
     ...payloadsOver(calls),

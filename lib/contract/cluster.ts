@@ -30,6 +30,7 @@ import type { Stacks } from './stacks.js'
 import type { Status } from './status.js'
 import type { Tasks } from './tasks.js'
 import type { Topics } from './topics.js'
+import type { Usage } from './usage.js'
 import type { Volumes } from './volumes.js'
 import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from './waiting.js'
 import type { Change, Followed, FollowOptions, Goal, WatchOptions } from './watch.js'
@@ -64,6 +65,8 @@ export interface Cluster extends Topics, Coordination {
   readonly registries: Registries
   /** The data of containers, and the nodes that hold it. */
   readonly volumes: Volumes
+  /** The processor use, memory and requests of services, nodes and tasks, now and during the last hour. */
+  readonly usage: Usage
   /** Creates and revokes access keys. */
   readonly access: AccessKeys
   /** Creates namespaces, and sets what each may use. */

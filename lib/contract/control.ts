@@ -28,6 +28,7 @@ import { storedImageVerbs } from './stored-images.js'
 import { taskVerbs } from './tasks.js'
 import { topicVerbs } from './topics.js'
 import { transferVerbs } from './transfers.js'
+import { usageVerbs } from './usage.js'
 import { volumeVerbs } from './volumes.js'
 import { watchVerbs } from './watch.js'
 
@@ -58,6 +59,7 @@ export const verbs = {
   ...taskVerbs,
   ...topicVerbs,
   ...transferVerbs,
+  ...usageVerbs,
   ...volumeVerbs,
   ...watchVerbs,
 }

@@ -55,6 +55,7 @@ import { Mesh } from './replica/mesh.js'
 import type { RaftLinks } from './replica/raft-links.js'
 import { openReplica, type Replica } from './replica/replica.js'
 import { secretOpener } from './replica/secret-opener.js'
+import { UsageWatch } from './usage/usage-watch.js'
 
 /** How many election timeouts a call waits for a leader. This allows for one or two split votes. */
 const leaderWaitElections = 5
@@ -73,6 +74,7 @@ export class Manager {
   readonly links: RaftLinks
   readonly machines: MachineHub
   readonly keyLinks: KeyLinks
+  readonly usage: UsageWatch
   readonly #o: ManagerOptions
   readonly #leadership: Leadership
   readonly #join: JoinServer
@@ -118,6 +120,7 @@ export class Manager {
     this.#firstElection = new FirstElection({ clock, tickMs, raft, reachable: () => this.#reachable() })
     this.#engines = new Engines(() => store.view(), clock, options.sendToEngine)
     this.#proxies = new Proxies(() => store.view(), clock, options.askProxy)
+    this.usage = new UsageWatch({ ...options, view: () => store.view() })
     this.machines = new MachineHub({
       ...options,
       store,
@@ -188,6 +191,7 @@ export class Manager {
         this.#failed.resolve(error)
       })
     }
+    this.usage.start()
     this.raft.start()
     this.#firstElection.look()
   }
@@ -205,6 +209,7 @@ export class Manager {
     for (const undo of this.#undo.splice(0)) undo()
     this.#firstElection.stop()
     this.machines.stop()
+    this.usage.stop()
     this.control.audit.stop()
     await this.#endLeadership()
     const world = this.#departureWorld()
@@ -616,6 +621,7 @@ export class Manager {
       machineRouter: this.machines.router,
       engines: this.#engines,
       proxies: this.#proxies,
+      usage: this.usage,
       bulk: o.bulk,
       askShelf: o.askShelf,
       blobKeeper: () => {

@@ -18,6 +18,7 @@ import type { RaftRunnerOptions } from '../raft/runner/index.js'
 import type { Storage } from '../storage/index.js'
 import type { ControlWorld } from './control/world.js'
 import type { SendToEngine } from './engines/engines.js'
+import type { UsageSources } from './usage/usage-watch.js'
 
 /** The initial records of a new cluster, written by its first leader. All founders hold identical data. */
 export interface Founding {
@@ -70,6 +71,7 @@ export interface ManagerOptions extends Pick<ControlWorld, 'askShelf' | 'bulk' |
   /** The task states that workers gossip to all managers, in addition to their session reports. */
   readonly rows: Rows<TaskRow>
   readonly watchEndpoints?: Endpoints['watch']
+  readonly usage?: UsageSources
   /** A node's reported load. Undefined without a recent report. */
   load(node: string): NodeLoad | undefined
   /** Reads the logs of a task on this peer. */

@@ -11,6 +11,7 @@ import type { AskTask } from '../contract/peers/task-access.js'
 import type { Ingress } from '../ingress/index.js'
 import type { OwnMachines } from '../machines/index.js'
 import { Manager } from '../manager/index.js'
+import type { UsageSources } from '../manager/usage/usage-watch.js'
 import { levelOf } from '../model/level.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import { keyFile, noRecords } from '../security/index.js'
@@ -49,6 +50,7 @@ export interface ManagerPartWorld {
   readonly askTask: AskTask
   readonly bulk: Bulk
   readonly askShelf: AskShelf
+  readonly usage: UsageSources
   ingress(): Ingress
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }
@@ -111,6 +113,7 @@ export class ManagerPart {
       askTask: world.askTask,
       bulk: world.bulk,
       askShelf: world.askShelf,
+      usage: world.usage,
       machines: world.machines,
       ...managerCalls(pool),
       askProxy: proxyAsker(pool, clock, node, world.ingress),

@@ -255,6 +255,9 @@ class RunningPeer implements Peer {
   get volumes() {
     return this.#api.volumes
   }
+  get usage() {
+    return this.#api.usage
+  }
   get access() {
     return this.#api.access
   }

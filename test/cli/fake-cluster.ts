@@ -51,6 +51,8 @@ export interface FakeState {
   readonly namespacesAsked: string[]
 }
 
+const unmeasured = () => Promise.reject(new Error('the fake cluster measures nothing'))
+
 const day = new Date('2026-01-31T12:00:00.000Z')
 export const epochMs = day.getTime()
 
@@ -299,6 +301,7 @@ function plainCalls(state: FakeState): PlainCalls {
         return listOf(state.endpoints.filter(({ service }) => service === id))
       },
     },
+    usage: { get: unmeasured, tasks: unmeasured, history: unmeasured },
     jobs: {
       run() {
         throw new Error('test/system/jobs.test.ts runs jobs on a real cluster')
@@ -306,7 +309,7 @@ function plainCalls(state: FakeState): PlainCalls {
     },
     tasks: {
       exec: () => Promise.reject(new Error('the fake cluster runs no commands')),
-      stats: () => Promise.reject(new Error('the fake cluster measures nothing')),
+      stats: unmeasured,
       async get(ref) {
         heard('tasks.get', ref)
         return find('task', state.tasks, ref)

@@ -30,6 +30,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints)$/, [viewer, deployer, admin]],
   [/^namespaces\.check$/, [deployer, admin]],
+  [/^usage\.\w+$/, [viewer, deployer, admin]],
   [/^(invite|backup|(tokens|ca|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
   [/^(lease|(kv|leases|claims|runs|duties|topics|machines)\.\w+)$/, [coordinator, deployer, admin]],

@@ -84,6 +84,7 @@ t.test('a non-manager is only sent calls that its own key would permit', async (
       'agent.proxy',
       'agent.shelf',
       'agent.task',
+      'agent.usage',
     ],
   )
   for (const verb of relayed) t.notOk(authorize('worker', verb) instanceof SkeinError, verb)

@@ -57,6 +57,7 @@ export const peerMethods: Readonly<Record<string, Method>> = {
   'agent.proxy': agent,
   'agent.shelf': agent,
   'agent.task': agent,
+  'agent.usage': agent,
   'machine.call': { scopes: managers },
   'raft.snapshot': { scopes: managers },
 }

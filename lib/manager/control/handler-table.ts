@@ -31,6 +31,7 @@ import { accessTask } from './task-access.js'
 import { taskHandlers } from './tasks.js'
 import { topicHandlers } from './topics.js'
 import { transferHandlers } from './transfers.js'
+import { usageHandlers } from './usage.js'
 import { refuseUnboundVolumes, volumeHandlers } from './volumes.js'
 import { watch } from './watch.js'
 import type { ControlWorld } from './world.js'
@@ -86,6 +87,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...imageHandlers(world, { submit, once }),
     ...storedImageHandlers(world, { submit, once }),
     ...transferHandlers(world, { submit, once }),
+    ...usageHandlers(world),
     ...volumeHandlers(world, { submit, once }),
     ...namespaceHandlers(view, { submit, once }, (name) => refuseUnboundVolumes(world, name)),
     ...networkHandlers({ view, submit, once }),

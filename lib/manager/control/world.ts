@@ -23,6 +23,7 @@ import type { BlobKeeper } from '../blobs/blob-keeper.js'
 import type { Engines } from '../engines/engines.js'
 import type { Proxies } from '../http/proxies.js'
 import type { Router } from '../machines/router.js'
+import type { UsageWatch } from '../usage/usage-watch.js'
 import type { LeaseWorld } from './leases.js'
 import type { LiveFacts } from './present.js'
 
@@ -40,6 +41,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   readonly machineRouter: Pick<Router, 'propose' | 'query' | 'faults'>
   readonly engines: Engines
   readonly proxies: Proxies
+  readonly usage: UsageWatch
   readonly bulk: Bulk
   readonly askShelf: AskShelf
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */

@@ -1,10 +1,12 @@
 /** Connects gossip to a peer's manager links and to the node states in the store. */
+
 import type { Agent } from '../../agent/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
 import type { NodeLoad } from '../../contract/nodes.js'
 import { networkOf } from '../../contract/peers/endpoint-rows.js'
 import type { TaskReport } from '../../contract/peers/session.js'
+import { type MeterRow, meterTable, readMeterRow, readUsageRow, usageTable } from '../../contract/peers/usage-rows.js'
 import {
   type LoadRow,
   loadTable,
@@ -20,6 +22,7 @@ import {
 import { freshLoad } from '../../dispatcher/index.js'
 import { Refusals } from '../../model/cluster.js'
 import type { NodeRole } from '../../model/node.js'
+import type { UsageRow } from '../../model/usage.js'
 import { Gossip, type Table } from '../../overlay/gossip/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Store } from '../../store/index.js'
@@ -53,6 +56,7 @@ export class PeerGossip implements AsyncDisposable {
   readonly endpoints: PeerEndpoints
   /** The agent reports local tasks to this object. */
   readonly ownEndpoints: OwnEndpoints
+  readonly usage: { readonly rows: Table<UsageRow>; readonly meters: Table<MeterRow> }
   readonly #o: PeerGossipOptions
   readonly #gossip: Gossip
   readonly #tasks: Table<TaskRow>
@@ -90,6 +94,10 @@ export class PeerGossip implements AsyncDisposable {
     this.#gossip.join(managersScope, { part: partOf(role) })
     this.#tasks = this.#gossip.table(managersScope, taskTable, readTaskRow)
     this.#load = this.#gossip.table(managersScope, loadTable, readLoadRow)
+    this.usage = {
+      rows: this.#gossip.table(managersScope, usageTable, readUsageRow),
+      meters: this.#gossip.table(managersScope, meterTable, readMeterRow),
+    }
     this.#load.observe(({ owner, key }) => {
       if (key !== '') return
       const row = this.#load.get(owner, '')

@@ -21,6 +21,7 @@ import { type ControlHandlerWorld, installControlHandlers } from './control-hand
 import { read } from './read-parameters.js'
 import { shelfHandler } from './shelf-calls.js'
 import { taskHandler } from './task-access.js'
+import { answerUsage, type OwnUsage } from './usage-calls.js'
 
 export interface HandlerWorld extends ControlHandlerWorld {
   /** The last known managers, to which a worker redirects callers. */
@@ -33,6 +34,7 @@ export interface HandlerWorld extends ControlHandlerWorld {
   meet(question: unknown): Promise<unknown>
   agent(): Agent | undefined
   readonly bulk: PeerBulk
+  readonly usage: OwnUsage
   shelf(): Shelf
   localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
 }
@@ -77,6 +79,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
   installBulkHandlers(handlers, world.bulk)
   handlers.set('agent.shelf', shelfHandler(world.shelf))
   handlers.set('agent.task', taskHandler(world.agent))
+  handlers.set('agent.usage', async (value) => answerUsage(world.usage, value))
   handlers.set('agent.logs', (value, { signal }) => {
     const { task, request } = read(agentLogsSchema, value)
     return world.localLogs(task, readParams('logs', request), signal)

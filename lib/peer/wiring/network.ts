@@ -1,4 +1,5 @@
 /** Start-up steps that connect a peer to the others: links, address, gossip, membership and ingress. */
+
 import { join, resolve } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import { systemRandom } from '../../base/system.js'
@@ -23,6 +24,7 @@ import { installHandlers } from '../rpc/peer-handlers.js'
 import { offerShelf } from '../rpc/shelf-calls.js'
 import { repeatEarlyCalls } from './early-calls.js'
 import { type PeerState, started } from './peer-state.js'
+import { ownUsage } from './usage.js'
 
 export function startBlobs(peer: PeerState): void {
   peer.shelf = new Shelf(peer.dir?.blobs, peer.bulk)
@@ -32,6 +34,7 @@ export function startBlobs(peer: PeerState): void {
 export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
   installHandlers(peer.handlers, {
     agent: () => peer.agent,
+    usage: ownUsage(peer),
     bulk: peer.bulk,
     shelf: () => peer.theShelf(),
     manager: () => peer.manager,

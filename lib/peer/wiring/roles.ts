@@ -24,6 +24,7 @@ import { shelfAsker } from '../rpc/shelf-calls.js'
 import { taskAsker } from '../rpc/task-access.js'
 import { SessionFinder } from '../session/session-finder.js'
 import { type PeerState, started } from './peer-state.js'
+import { usageSources } from './usage.js'
 
 export async function startRoles(peer: PeerState, coordinator: Coordinator, events: AppEvents): Promise<void> {
   const [gossip, membership] = [peer.theGossip(), started(peer.membership, 'membership')]
@@ -61,6 +62,7 @@ export async function startRoles(peer: PeerState, coordinator: Coordinator, even
         unheard: () => peer.keyWork?.renew(),
         ingress: () => started(peer.ingress, 'ingress'),
         bulk: peer.bulk,
+        usage: usageSources(peer),
         askShelf: shelfAsker(peer.id, peer.theShelf(), pool, peer.clock),
         askTask: taskAsker(peer.id, () => peer.agent, peer.thePool(), peer.clock),
         localLogs: (task, request, signal) => localLogs(peer, task, request, signal),

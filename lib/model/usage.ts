@@ -1,0 +1,152 @@
+/** What tasks use and what proxies pass to them, as nodes report it and planners read it. None of it enters the log. Pure. */
+
+/** A figure summed over the tasks for which it is known. */
+export interface Sum {
+  readonly total: number
+  readonly tasks: number
+}
+
+/** What a task uses. A figure that cannot be measured is absent. */
+export interface TaskFigures {
+  /** 1 is one core. */
+  readonly cpus?: number
+  readonly memoryBytes?: number
+  /** The value of the gauge that `autoscale.metric` names. */
+  readonly metric?: number
+  /** Why the gauge has no value. The text names the gauge. */
+  readonly metricFault?: string
+}
+
+/** What the proxies of one node have passed to a service or a task during the last `trafficWindowMs`. */
+export interface Traffic {
+  /** Counted on arrival, so also while they wait for a task. A TCP connection or a UDP session counts as one request. */
+  readonly requestsPerSecond: number
+  readonly errorsPerSecond: number
+  /** TCP connections that are open now. Those of HTTP routes count as `inFlight`. */
+  readonly connections: number
+  /** HTTP requests without a complete response, WebSockets included. */
+  readonly inFlight: number
+  /** The durations of the requests that have ended, added up. */
+  readonly latencySumMs: number
+  /** Those requests by duration: a bucket's number and its count, in turn. See `bucketOf`. */
+  readonly latencies: readonly number[]
+}
+
+/** A longer window delays the autoscaler's reaction. A shorter one makes the rate of a small service jump. */
+export const trafficWindowMs = 2_000
+
+export const noTraffic: Traffic = {
+  requestsPerSecond: 0,
+  errorsPerSecond: 0,
+  connections: 0,
+  inFlight: 0,
+  latencySumMs: 0,
+  latencies: [],
+}
+
+/** The sums for one service on one node. `cpus`, `memoryBytes` and `metric` cover the ready tasks. */
+export interface UsageRow {
+  readonly cpus?: Sum
+  readonly memoryBytes?: Sum
+  readonly metric?: Sum
+  /** Of one ready task whose gauge has no value. */
+  readonly metricFault?: string
+  /** The tasks that start, stop or fail their ready check. */
+  readonly unready?: Pick<TaskFigures, 'cpus' | 'memoryBytes'>
+  /** Absent while nothing passes. The tasks may run on any node. */
+  readonly traffic?: Traffic
+}
+
+/** The sums for one service over all nodes whose figures are fresh. */
+export interface ServiceSums extends Omit<UsageRow, 'traffic'> {
+  readonly traffic: Traffic
+  /**
+   * The nodes that are not down and have no fresh figures: they are silent, have just started, or run an earlier release. While
+   * there are any, `traffic` is only a lower bound.
+   */
+  readonly unreportedNodes: number
+  /** The time since the least recent of the summed nodes confirmed its figures. A node without requests does so twice a minute. */
+  readonly ageMs: number
+}
+
+/** By service id. */
+export type UsageOf = (service: string) => ServiceSums
+
+/** Each bucket ends at √2 times its start, so a percentile is off by less than a fifth. The last bucket starts at 12 minutes. */
+export const bucketsMax = 48
+const firstBoundMs = 0.0625
+
+export function bucketOf(durationMs: number): number {
+  return Math.min(bucketsMax - 1, Math.max(0, Math.floor(2 * Math.log2(durationMs / firstBoundMs))))
+}
+
+/** The duration that 95 % of the requests stayed below, as the geometric middle of its bucket. */
+export function p95Of({ latencies }: Pick<Traffic, 'latencies'>): number | undefined {
+  let left = 0.95 * answersOf(latencies)
+  for (let at = 0; at < latencies.length; at += 2) {
+    left -= latencies[at + 1] as number
+    if (left <= 0) return firstBoundMs * 2 ** (((latencies[at] as number) + 0.5) / 2)
+  }
+  return undefined
+}
+
+export function meanLatencyOf({ latencySumMs, latencies }: Traffic): number | undefined {
+  const answers = answersOf(latencies)
+  return answers > 0 ? latencySumMs / answers : undefined
+}
+
+function answersOf(latencies: readonly number[]): number {
+  return latencies.reduce((sum, count, at) => (at % 2 === 1 ? sum + count : sum), 0)
+}
+
+/** `a` plus `weight` times `b`. The buckets of the result ascend. */
+export function addTraffic(a: Traffic, b: Traffic, weight = 1): Traffic {
+  const counts: number[] = []
+  for (const [{ latencies }, times] of [[a, 1] as const, [b, weight] as const])
+    for (let at = 0; at < latencies.length; at += 2) {
+      const bucket = latencies[at] as number
+      counts[bucket] = (counts[bucket] ?? 0) + times * (latencies[at + 1] as number)
+    }
+  return {
+    requestsPerSecond: a.requestsPerSecond + weight * b.requestsPerSecond,
+    errorsPerSecond: a.errorsPerSecond + weight * b.errorsPerSecond,
+    connections: a.connections + weight * b.connections,
+    inFlight: a.inFlight + weight * b.inFlight,
+    latencySumMs: a.latencySumMs + weight * b.latencySumMs,
+    latencies: counts.flatMap((count, bucket) => (count > 0 ? [bucket, count] : [])),
+  }
+}
+
+/** Absent only if both are. */
+export function addKnown(a: number | undefined, b: number | undefined): number | undefined {
+  return a === undefined ? b : a + (b ?? 0)
+}
+
+export function addRows(a: UsageRow, b: UsageRow): UsageRow {
+  const add = (x: Sum | undefined, y: Sum | undefined): Sum | undefined =>
+    x && y ? { total: x.total + y.total, tasks: x.tasks + y.tasks } : (x ?? y)
+  const unready = (a.unready ?? b.unready) && {
+    cpus: addKnown(a.unready?.cpus, b.unready?.cpus),
+    memoryBytes: addKnown(a.unready?.memoryBytes, b.unready?.memoryBytes),
+  }
+  return known({
+    cpus: add(a.cpus, b.cpus),
+    memoryBytes: add(a.memoryBytes, b.memoryBytes),
+    metric: add(a.metric, b.metric),
+    metricFault: a.metricFault ?? b.metricFault,
+    unready: unready && known(unready),
+    traffic: a.traffic && b.traffic ? addTraffic(a.traffic, b.traffic) : (a.traffic ?? b.traffic),
+  })
+}
+
+/** Of all tasks, ready or not. */
+export function totalOf(row: UsageRow, figure: 'cpus' | 'memoryBytes'): number | undefined {
+  return addKnown(row[figure]?.total, row.unready?.[figure])
+}
+
+/** Leaves out the fields that are undefined. */
+export function known<T extends object>(fields: T): { [Key in keyof T]?: Exclude<T[Key], undefined> } {
+  const result: Record<string, unknown> = {}
+  for (const key in fields) if (fields[key] !== undefined) result[key] = fields[key]
+  return result as never
+}

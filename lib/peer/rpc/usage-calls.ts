@@ -1,0 +1,24 @@
+/** Both ends of `agent.usage`, by which a manager fetches the figures of tasks from a node, or the hour from another manager. */
+import * as v from 'valibot'
+import type { AskUsage, TaskUsageRow, UsageRequest } from '../../contract/peers/usage-rows.js'
+import type { Manager } from '../../manager/index.js'
+import type { LinkPool } from '../../overlay/transport/index.js'
+import { read } from './read-parameters.js'
+
+export interface OwnUsage {
+  manager(): Manager | undefined
+  taskUsage(services: readonly string[]): readonly TaskUsageRow[]
+}
+
+const id = v.pipe(v.string(), v.maxLength(64))
+const requestSchema = v.object({ type: v.picklist(['tasks', 'hour']), services: v.array(id), node: v.optional(id) })
+
+export function answerUsage(own: OwnUsage, value: unknown): unknown {
+  const request: UsageRequest = read(requestSchema, value)
+  return request.type === 'tasks' ? own.taskUsage(request.services) : (own.manager()?.usage.hour(request) ?? [])
+}
+
+export function usageAsker(self: string, own: OwnUsage, pool: Pick<LinkPool, 'call'>): AskUsage {
+  return async (node, request, deadlineMs) =>
+    node === self ? answerUsage(own, request) : await pool.call(node, 'agent.usage', request, { deadlineMs })
+}
