@@ -9,6 +9,7 @@ import { helloReportsMax, type ManagerAddress, type SessionApi, type TaskReport 
 import type { DriverHost, LogOptions, RuntimeDriver, UnitLogLine } from '../drivers/driver.js'
 import { DriverRegistry } from '../drivers/registry.js'
 import type { TaskBlobs } from '../drivers/task-blobs.js'
+import type { GenericIds } from '../model/generic.js'
 import type { NodeDescription } from '../model/node.js'
 import { stoppedMessage } from '../model/task.js'
 import type { Storage } from '../storage/storage.js'
@@ -39,6 +40,8 @@ export interface AgentOptions {
   readonly address: () => string
   /** The agent owns the drivers and closes them when it stops. */
   readonly drivers: readonly RuntimeDriver[]
+  /** The ids of the node's generic resources. */
+  readonly generic?: GenericIds
   /** See `DriverHost.dir`. */
   readonly driverDir?: (driver: string) => string | undefined
   readonly blobs?: TaskBlobs
@@ -115,6 +118,7 @@ export class Agent implements AsyncDisposable {
     this.#db = new TaskDb(options.storage)
     this.#worker = new Worker({
       node: options.node,
+      generic: options.generic,
       drivers: this.#registry,
       db: this.#db,
       reporter: this.#reporter,

@@ -213,6 +213,7 @@ const assignedTask: Reader<AssignedTask> = object({
   desired: oneOf('ready', 'running', 'shutdown', 'remove'),
   spec: taskSpec,
   ownPorts: optional(array(natural)),
+  genericIds: optional(record(array(string))),
   serviceVariables: optional(
     array(object({ variable: string, service: string, portName: optional(string), localPort: natural })),
   ),

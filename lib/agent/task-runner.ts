@@ -21,6 +21,7 @@ import {
   unreadyWords,
 } from '../model/health.js'
 import { type DesiredState, engineLostMessage, isTerminal, neverStartedMessage } from '../model/task.js'
+import type { GenericPool } from './generic-pool.js'
 import { type HealthResult, watchHealth, watchReadiness } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
 import { isStopWanted, laterDesired, next, type Observation, observe, type StepResult } from './task-states.js'
@@ -51,6 +52,7 @@ export interface TaskRunnerOptions {
   /** Fires with the reason when this peer starts to shut down. */
   readonly ending: AbortSignal
   readonly traffic?: TaskTraffic | undefined
+  readonly generic: GenericPool
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -108,6 +110,7 @@ export class TaskRunner {
   #desireChanged: Deferred<void> = deferred()
   #ownPorts: AssignedTask['ownPorts']
   #serviceVariables: AssignedTask['serviceVariables']
+  #genericIds: AssignedTask['genericIds']
   #drained: Promise<void> | undefined
   #halted: string | undefined
   #fenced: string | undefined
@@ -133,6 +136,7 @@ export class TaskRunner {
     return {
       ...this.#options.task,
       desired: this.#desired,
+      ...(this.#genericIds && { genericIds: this.#genericIds }),
       ...(this.#ownPorts && { ownPorts: this.#ownPorts }),
       ...(this.#serviceVariables && { serviceVariables: this.#serviceVariables }),
     }
@@ -277,6 +281,7 @@ export class TaskRunner {
       // Below level 5 the leader places tasks without knowing the declaration.
       const unmet = driver.abilities && unmetNeed(task.spec, abilitiesOf(driver.name, { [driver.name]: driver.abilities }))
       if (unmet !== undefined) return { type: 'refused', why: unmet }
+      if (task.spec.reserve.generic !== undefined) this.#genericIds = await this.#options.generic.claim(task, signal)
       if (task.spec.ports !== undefined) this.#ownPorts = await this.#options.traffic?.reserve(task, signal)
       const names = this.#options.traffic?.names
       if (names !== undefined) this.#serviceVariables = await names.variablesOf(task, signal)
@@ -546,6 +551,7 @@ export function assignedOf(
     spec: workingDir === undefined ? spec : { ...spec, workingDir },
     secrets,
     configs,
+    ...(task.genericIds && { genericIds: task.genericIds }),
     ...(task.desired === 'ready' && { isHeld: true }),
   }
 }

@@ -1,10 +1,12 @@
 import { hostname, machine, platform } from 'node:os'
 import type { AssignedTask } from '../contract/peers/session.js'
 import { isContainer } from '../model/driver-abilities.js'
+import { genericVariables } from '../model/generic.js'
 import { fillTask, fillTemplates, type TaskFacts } from '../model/task-templates.js'
 
 /** The task's spec, with templates such as `{{.Task.Slot}}` expanded. */
-export function filledSpec({ id, service, serviceName, slot, spec }: AssignedTask, node: string): AssignedTask['spec'] {
+export function filledSpec(task: AssignedTask, node: string): AssignedTask['spec'] {
+  const { id, service, serviceName, slot, spec, genericIds } = task
   const facts: TaskFacts = {
     'Service.ID': service,
     'Service.Name': serviceName,
@@ -18,5 +20,7 @@ export function filledSpec({ id, service, serviceName, slot, spec }: AssignedTas
     'Task.Slot': String(slot),
   }
   const filled = fillTask(spec, (text) => fillTemplates(text, facts))
-  return spec.payload === undefined ? filled : { ...filled, env: { ...filled.env, SKEIN_PAYLOAD: spec.payload } }
+  if (spec.payload === undefined && genericIds === undefined) return filled
+  const ids = genericIds && genericVariables(genericIds, { isContainer: isContainer(spec) })
+  return { ...filled, env: { ...filled.env, ...ids, ...(spec.payload !== undefined && { SKEIN_PAYLOAD: spec.payload }) } }
 }

@@ -7,11 +7,13 @@ import { type AssignedTask, type Assignments, reportedStates, type TaskReport } 
 import type { KeptLog, RuntimeDriver, Unit } from '../drivers/driver.js'
 import type { DriverRegistry } from '../drivers/registry.js'
 import { emptyCatalog } from '../model/catalog.js'
+import type { GenericIds } from '../model/generic.js'
 import { effectiveHealth } from '../model/health.js'
 import { outlivesPeer } from '../model/outliving.js'
 import { addResources, noResources, type Resources } from '../model/resources.js'
 import { isTerminal, rank, restartedMessage, type TaskState } from '../model/task.js'
 import { Fence, type FencedTask } from './fence.js'
+import { GenericPool } from './generic-pool.js'
 import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { Reporter } from './reporter.js'
@@ -28,6 +30,7 @@ export interface WorkerOptions {
   /** Id of this node. */
   readonly node: string
   readonly drivers: DriverRegistry
+  readonly generic?: GenericIds | undefined
   readonly db: TaskDb
   readonly reporter: Reporter
   readonly witness?: TaskWitness | undefined
@@ -66,11 +69,13 @@ export class Worker {
   readonly #secrets = new PayloadVault('secret')
   readonly #configs = new PayloadVault('config')
   readonly #fence: Fence
+  readonly #generic: GenericPool
   readonly #ending = new AbortController()
   #closing = false
 
   constructor(options: WorkerOptions) {
     this.#options = options
+    this.#generic = new GenericPool(options.generic)
     this.#fence = new Fence({
       clock: options.clock,
       tasks: () => this.#fencedTasks(),
@@ -94,6 +99,7 @@ export class Worker {
     // The worker was stopped meanwhile. Nothing would stop a task that started now.
     if (this.#closing) return
     const found = rows.map((row) => ({ task: row.task, report: afterRestart(row, units.get(row.task.id)) }))
+    for (const { task, report } of found) if (!isTerminal(report.state)) this.#generic.restore(task)
     await db.write({ put: found.filter(({ report }, index) => report !== rows[index]?.report) })
     await inTurns(found, async (some) => {
       for (const { task, report } of this.#closing ? [] : some) {
@@ -355,6 +361,7 @@ export class Worker {
       payloads: (task, signal) => this.#gather(task, signal),
       predecessors: () => this.#predecessorsOf(task),
       traffic: this.#options.traffic,
+      generic: this.#generic,
       ending: this.#ending.signal,
       healthChanged: () => {
         this.#saw(runner)
@@ -386,6 +393,7 @@ export class Worker {
     const { db, reporter, logger } = this.#options
     logger.debug({ task: report.id, state: report.state, why: report.message }, 'task')
     await db.write({ put: [{ task, report }] })
+    if (isTerminal(report.state)) this.#generic.release(report.id)
     // Use the current desired state, which may have changed during the write.
     this.#options.witness?.saw(this.#runners.get(report.id)?.task ?? task, report)
     if (!this.#leaving.has(report.id)) reporter.update(report)

@@ -14,6 +14,7 @@ const nameCharsMax = 63
 const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['task.resources.reserve.cpus', 'deploy.resources.reservations.cpus'],
   ['task.resources.reserve.memoryBytes', 'deploy.resources.reservations.memory'],
+  ['task.resources.reserve.generic', 'deploy.resources.reservations'],
   ['task.resources.limit.cpus', 'deploy.resources.limits.cpus'],
   ['task.resources.limit.memoryBytes', 'deploy.resources.limits.memory'],
   ['task.resources.limit.pids', 'deploy.resources.limits.pids'],
@@ -68,6 +69,8 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['labels', 'deploy.labels'],
   ['placement.constraints', 'deploy.placement.constraints'],
   ['placement.maxPerNode', 'deploy.placement.max_replicas_per_node'],
+  ['placement.with', 'deploy.placement.x-skein-with'],
+  ['placement.apartFrom', 'deploy.placement.x-skein-apart-from'],
   ['placement.spread', 'deploy.placement.preferences'],
   ['restart.attemptsMax', 'deploy.restart_policy.max_attempts'],
   ['restart.delayMs', 'deploy.restart_policy.delay'],

@@ -4,9 +4,10 @@ import type { CanaryPolicy } from '../model/canary.js'
 import type { Placement, RestartPolicy, ServiceSpec } from '../model/service.js'
 import { readAutoscale } from './autoscale.js'
 import { type Field, readCount, readCpus, readDuration, readFlag, readMemory, readText, readTexts, wrong } from './fields.js'
-import { knownDeployKeys, knownReservationKeys } from './keys.js'
+import { readDeviceRequests, readGenericResources } from './generic.js'
+import { knownDeployKeys } from './keys.js'
 import { type Findings, refuse, report, warn } from './notes.js'
-import { choiceOf, defined, fieldAt, listOf, mapOf, type Reader, readInteger, readLabels } from './readers.js'
+import { choiceOf, defined, fieldAt, listOf, mapOf, oneOrListOf, type Reader, readInteger, readLabels } from './readers.js'
 
 export type DeployValues = ReturnType<ReturnType<typeof deployReader>>
 
@@ -26,7 +27,10 @@ export function deployReader(driver: { readonly runsContainer: boolean }) {
         const placement = readPlacement(field, findings)
         return driver.runsContainer ? withNodeLabels(placement, field, findings) : placement
       },
-      resources: mapOf({ limits: mapOf({ ...amounts, pids }), reservations: mapOf(amounts, knownReservationKeys) }),
+      resources: mapOf({
+        limits: mapOf({ ...amounts, pids }),
+        reservations: mapOf({ ...amounts, generic_resources: readGenericResources, devices: readDeviceRequests }),
+      }),
       update_config: policyReader(choiceOf('rollback', 'pause', 'continue'), readCanary),
       rollback_config: policyReader<'pause' | 'continue', never>(readRollbackAction, (field, findings) =>
         report(field, 'a rollback has no canary', findings),
@@ -88,8 +92,18 @@ function readPlacement(field: Field, findings: Findings): Placement {
     constraints: readTexts,
     preferences: listOf((item) => mapOf({ spread: readText })(item, findings).spread, 'a list of `spread: node.labels.NAME`'),
     max_replicas_per_node: readCount,
+    'x-skein-strategy': choiceOf('spread', 'binpack'),
+    'x-skein-with': oneOrListOf(readText),
+    'x-skein-apart-from': oneOrListOf(readText),
   })(field, findings)
-  return defined({ constraints: given.constraints, spread: given.preferences, maxPerNode: given.max_replicas_per_node })
+  return defined({
+    constraints: given.constraints,
+    spread: given.preferences,
+    maxPerNode: given.max_replicas_per_node,
+    strategy: given['x-skein-strategy'],
+    with: given['x-skein-with'],
+    apartFrom: given['x-skein-apart-from'],
+  })
 }
 
 /** Nodes do not report the labels of their engines, so a node label of the same name takes their place. */

@@ -7,7 +7,6 @@ function known(reasons: KnownKeys): KnownKeys {
 }
 
 const noPlugins = 'skein runs no Compose plugins or model runners'
-const noDevices = 'the scheduler does not count devices; use `devices` and a constraint on a node label'
 const noFixedAddress = 'tasks get new addresses when they are replaced; use the name of the service'
 
 export const knownTopLevelKeys = known({ models: noPlugins })
@@ -21,7 +20,7 @@ export const knownServiceKeys = known({
     'use `deploy.resources.limits.cpus`',
   credential_spec: 'it applies to Windows containers only',
   develop: 'files are not watched; deploy again after a change',
-  'device_cgroup_rules gpus': noDevices,
+  device_cgroup_rules: 'name each device under `devices`',
   domainname: 'write the full name in `hostname`',
   external_links: 'join a network of the other service, and use its name',
   mac_address: noFixedAddress,
@@ -53,7 +52,7 @@ export const knownBuildKeys = known({
 export const knownDeployKeys = known({
   endpoint_mode: 'the name of a service resolves to a virtual address, and tasks.NAME to its tasks',
 })
-export const knownReservationKeys = known({ 'devices generic_resources': noDevices })
+export const knownDeviceRequestKeys = known({ options: "the engine's driver gets no options" })
 export const knownNetworkKeys = known({ 'enable_ipv4 enable_ipv6': 'networks have IPv4 addresses only' })
 export const knownIpamKeys = known({ 'driver options': "the engine's default address management applies" })
 export const knownAddressKeys = known({ 'aux_addresses gateway ip_range': 'each node divides the subnet itself' })

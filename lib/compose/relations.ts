@@ -1,14 +1,14 @@
-/** What the services of a stack say about each other: `depends_on` and `links`. */
-import { dependencyConditions, dependencyCycle, resolveDependency } from '../model/order.js'
-import type { ServiceSpec } from '../model/service.js'
+/** What the services of a stack say about each other: `depends_on`, `links` and the rules of placement. */
+import { dependencyConditions, dependencyCycle, namesAwaited } from '../model/order.js'
+import type { Placement, ServiceSpec } from '../model/service.js'
 import { valueBytes } from './budget.js'
 import { type Field, readFlag, wrong } from './fields.js'
 import { knownDependencyKeys } from './keys.js'
 import { asMap } from './merge.js'
 import { nearest } from './nearest.js'
 import type { Place } from './note.js'
-import { type Findings, refuse, report } from './notes.js'
-import { asField, choiceOf, mapOf, recordOf } from './readers.js'
+import { type Findings, refuse, report, warn } from './notes.js'
+import { asField, choiceOf, defined, fieldAt, mapOf, recordOf } from './readers.js'
 import { isNothing } from './source.js'
 
 interface Dependency {
@@ -23,12 +23,19 @@ interface Related {
   readonly key: string
   /** The name in the cluster. */
   readonly name: string
-  readonly given: { readonly depends_on?: readonly Dependency[]; readonly links?: readonly string[] }
+  readonly field: Field
+  readonly given: {
+    readonly depends_on?: readonly Dependency[]
+    readonly links?: readonly string[]
+    readonly deploy?: { readonly placement?: Placement }
+  }
 }
 
 /** What follows for one service from all services of its stack. */
 export interface Relations {
   readonly dependsOn: NonNullable<ServiceSpec['dependsOn']>[number][]
+  /** `deploy.placement`, with the names that the other services have in the cluster. */
+  readonly placement?: Placement
   /** The names under which other services link to this one. */
   readonly aliases: string[]
   /** Another service waits until this one has completed. */
@@ -51,8 +58,12 @@ export function withRelations<Service extends Related>(
   services: readonly Service[],
   findings: Findings,
 ): readonly (Service & Relations)[] {
+  const names = new Map(services.map(({ key, name }) => [key, name]))
   const byKey = new Map<string, Service & Relations>(
-    services.map((service) => [service.key, { ...service, dependsOn: [], aliases: [], isAwaited: false }]),
+    services.map((service) => [
+      service.key,
+      { ...service, ...placementOf(service, names, findings), dependsOn: [], aliases: [], isAwaited: false },
+    ]),
   )
   for (const { given, dependsOn } of byKey.values()) {
     for (const link of given.links ?? []) {
@@ -79,13 +90,32 @@ export function withRelations<Service extends Related>(
   const [first] = cycle
   if (first !== undefined) {
     const keys = cycle.map(({ key }) => key)
-    const next = first.given.depends_on?.find(({ key }) => key === keys[1]) as Dependency
-    refuse(next.at, `dependency cycle: ${keys.join(' → ')}; remove one of these dependencies`, findings)
+    const next = first.given.depends_on?.find(({ key }) => key === keys[1])
+    const at = next?.at ?? fieldAt(first.field, 'deploy', 'placement', 'x-skein-with')
+    refuse(at, `dependency cycle: ${keys.join(' → ')}; remove one of these dependencies`, findings)
   }
   return [...byKey.values()]
 }
 
-type Ordered = Pick<ServiceSpec, 'name' | 'dependsOn'>
+/** A name that is no service of the file is a name in the cluster, such as that of another stack's service. */
+function placementOf(
+  { given, field }: Related,
+  names: ReadonlyMap<string, string>,
+  findings: Findings,
+): Pick<Relations, 'placement'> {
+  const placement = given.deploy?.placement
+  if (placement === undefined) return {}
+  const named = (keys: readonly string[] | undefined, at: string) =>
+    keys?.map((key) => {
+      const words = `this deploy has no service ${key}, so it is read as a full name in the cluster`
+      if (!names.has(key)) warn(fieldAt(field, 'deploy', 'placement', at), words, findings)
+      return names.get(key) ?? key
+    })
+  const rules = { with: named(placement.with, 'x-skein-with'), apartFrom: named(placement.apartFrom, 'x-skein-apart-from') }
+  return { placement: { ...placement, ...defined(rules) } }
+}
+
+type Ordered = Pick<ServiceSpec, 'name' | 'dependsOn' | 'placement'>
 
 /** Sorts services after their dependencies (Kahn's algorithm). Services in or behind a cycle are left out. */
 export function inStartOrder<Service extends Ordered>(services: readonly Service[]): readonly Service[] {
@@ -109,12 +139,8 @@ function cycleIn<Service extends Ordered>(services: readonly Service[]): readonl
   const sorted = new Set(inStartOrder(services))
   const stuck = new Map(services.filter((service) => !sorted.has(service)).map((service) => [service.name, service]))
   for (const name of stuck.keys()) {
-    const cycle = dependencyCycle(name, (each) => stuck.get(each)?.dependsOn)
+    const cycle = dependencyCycle(name, (each) => namesAwaited(stuck.get(each)))
     if (cycle !== undefined) return cycle.flatMap((each) => stuck.get(each) ?? [])
   }
   return []
-}
-
-function namesAwaited({ dependsOn = [] }: Ordered): readonly string[] {
-  return dependsOn.map((each) => resolveDependency(each).service)
 }

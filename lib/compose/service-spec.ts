@@ -1,4 +1,5 @@
 /** Turns the keys of a service into a spec. */
+
 import { defaultNetwork } from '../model/network.js'
 import type { Port } from '../model/port.js'
 import type { RestartPolicy, ServiceSpec, TaskTemplate } from '../model/service.js'
@@ -9,6 +10,7 @@ import { containerSettings } from './container.js'
 import { namespaceLabel } from './deploy-plan.js'
 import { modeOf } from './deploy-section.js'
 import type { FileContext } from './file-context.js'
+import { genericOf } from './generic.js'
 import { defaultNetworkOf } from './networks.js'
 import { type Findings, refuse, report, warn } from './notes.js'
 import { defined, fieldAt, unlessEmpty } from './readers.js'
@@ -64,7 +66,7 @@ export function specOf(
     ...defined({
       mode: ignoresReplicas ? undefined : mode,
       autoscale,
-      placement: deploy.placement,
+      placement: service.placement,
       restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? { when: 'none' as const } : undefined),
       ports: portsOf(service, task, findings) ?? (autoscale && exposedPorts(service)),
       routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, middlewares, findings)),
@@ -149,6 +151,7 @@ function resourcesOf({ given, driver, field }: FileService, findings: Findings):
   const reserve = defined({
     cpus: amount(reservations?.cpus),
     memoryBytes: amount(reservations?.memory ?? given.mem_reservation),
+    generic: genericOf(reservations?.generic_resources, reservations?.devices, given.gpus),
   })
   const limit = defined({
     cpus: amount(limits?.cpus ?? given.cpus),

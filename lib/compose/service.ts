@@ -16,6 +16,7 @@ import { deployReader } from './deploy-section.js'
 import { lacksDirectory } from './enclosure.js'
 import { type Field, readDuration, readPairs, readText } from './fields.js'
 import type { FileContext } from './file-context.js'
+import { readGpus } from './generic.js'
 import { readHealth } from './health.js'
 import { knownServiceKeys, processRemedies } from './keys.js'
 import { networkUsesOf } from './networks.js'
@@ -122,6 +123,7 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
       return health?.disabled ? undefined : report(field, `there is no check that the ${driver.name} driver can run`, findings)
     },
     depends_on: readDependencies,
+    gpus: readGpus,
     ...plainTaskReaders,
     deploy: deployReader(driver),
     'x-skein-driver': readText,

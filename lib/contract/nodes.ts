@@ -35,7 +35,7 @@ export interface Node extends Meta {
   /** What the peer reported about its host when it registered. */
   readonly description: NodeDescription | undefined
   /** The sum of the reservations of the node's tasks. */
-  readonly reserved: { readonly cpus: number; readonly memoryBytes: number }
+  readonly reserved: { readonly cpus: number; readonly memoryBytes: number; readonly generic?: Readonly<Record<string, number>> }
   /** Tasks that run or are about to. */
   readonly tasks: number
   /** The load that the node reports by gossip. Undefined if the node is down or has not reported for three minutes. */

@@ -214,8 +214,8 @@ export class Term {
   /** Older managers would drop a newer field, and their tables would diverge. */
   #recordable(node: string, session: string, description: NodeDescription): NodeDescription {
     const level = levelOf(this.#world.store.view().cluster)
-    const { driverStatus, driverAbilities, ...older } = description
-    const isKnown = (driverStatus === undefined || level >= 3) && (driverAbilities === undefined || level >= 5)
+    const { driverStatus, driverAbilities, generic, ...older } = description
+    const isKnown = (driverStatus === undefined || level >= 3) && ((driverAbilities ?? generic) === undefined || level >= 5)
     if (isKnown) {
       this.#withheld.delete(node)
       return description

@@ -74,6 +74,8 @@ export interface Assigned {
   readonly slot: string
   /** The task is prepared early, and starts only after its predecessor has stopped. */
   readonly isHeld?: boolean
+  /** The ids of the generic resources that the task has reserved, by kind. `spec.env` has them too. */
+  readonly genericIds?: Readonly<Record<string, readonly string[]>>
   /** What to run, with the defaults filled in. */
   readonly spec: ResolvedServiceSpec['task']
   /** The task's own copies, by target. A driver must not store them beyond the task's life, and must zero them after use. */

@@ -1,4 +1,5 @@
 /** Validates node names, labels and descriptions that come from peers and operators. */
+import { genericCountsSchema } from './generic.js'
 import type { DriverStatus, NodeDescription } from './node.js'
 import { labelsSchema, nameSchema } from './spec-values.js'
 import { check, flag, listOf, mapOf, openObject, optional, plainData, text, wholeNumber } from './validate.js'
@@ -17,6 +18,7 @@ const descriptionSchema = openObject({
     cpuNanos: wholeNumber(0, Number.MAX_SAFE_INTEGER, 'billionths of a CPU'),
     memoryBytes: wholeNumber(0, Number.MAX_SAFE_INTEGER, 'bytes'),
   }),
+  generic: optional(genericCountsSchema),
   drivers: listOf(nameSchema, 64, 'driver names'),
   driverStatus: optional(
     mapOf(
@@ -50,7 +52,13 @@ export function checkLabels(value: unknown, path = 'labels'): Readonly<Record<st
 
 /** The description that a peer sends when it registers. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkNodeDescription(value: unknown, path = 'description'): NodeDescription {
-  const { software, driverStatus = {}, driverAbilities = {}, ...rest } = check(descriptionSchema, plainData(value, path), path)
+  const {
+    software,
+    generic,
+    driverStatus = {},
+    driverAbilities = {},
+    ...rest
+  } = check(descriptionSchema, plainData(value, path), path)
   // Keeping only offered drivers bounds the size.
   const statuses = Object.entries(driverStatus).filter(([name]) => rest.drivers.includes(name)) as [string, DriverStatus][]
   const declared = Object.entries(driverAbilities).filter(([name]) => rest.drivers.includes(name))
@@ -58,6 +66,7 @@ export function checkNodeDescription(value: unknown, path = 'description'): Node
   return {
     ...rest,
     software,
+    ...(generic && { generic }),
     ...(statuses.length > 0 && { driverStatus: Object.fromEntries(statuses) }),
     ...(declared.length > 0 && { driverAbilities: Object.fromEntries(declared) }),
   }

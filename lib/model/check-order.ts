@@ -1,6 +1,6 @@
 /** Validates `dependsOn` and `preDeploy`. */
 
-import { dependencyCycle, resolveDependency } from './order.js'
+import { dependencyCycle, namesAwaited, resolveDependency } from './order.js'
 import type { ServiceSpec } from './service.js'
 import { invalid } from './validate.js'
 
@@ -19,7 +19,11 @@ export function checkOrder({ dependsOn = [], preDeploy, mode }: ServiceSpec): vo
 
 /** Refuses a spec that would close a cycle with the services that `specOf` finds. */
 export function refuseCycle(spec: ServiceSpec, specOf: (name: string) => ServiceSpec | undefined): void {
-  const cycle = dependencyCycle(spec.name, (name) => (name === spec.name ? spec : specOf(name))?.dependsOn)
+  const cycle = dependencyCycle(spec.name, (name) => namesAwaited(name === spec.name ? spec : specOf(name)))
   if (cycle === undefined) return
+  if (spec.placement?.with?.includes(cycle[1] as string)) {
+    const words = `the services would wait for each other (${cycle.join(' → ')}); one side is enough to keep two services together`
+    throw invalid('placement.with', words, undefined)
+  }
   throw invalid('dependsOn', `the dependencies form a cycle (${cycle.join(' → ')}); remove one of them`, undefined)
 }

@@ -61,6 +61,8 @@ export interface NodeDescription {
   readonly pid: number
   /** What the node offers to tasks. */
   readonly resources: Resources
+  /** How many generic resources, such as GPUs, the node has of each kind. Recorded from level 5 on. */
+  readonly generic?: Readonly<Record<string, number>>
   /** Names of the runtime drivers that the peer offers. */
   readonly drivers: readonly string[]
   /** By driver name, for the drivers that report a status. Recorded from level 3 on. */

@@ -29,6 +29,16 @@ export function resolveDependency(given: string | Dependency): Required<Dependen
   return { service, condition, required }
 }
 
+export interface Awaiting {
+  readonly dependsOn?: readonly (string | Dependency)[]
+  readonly placement?: { readonly with?: readonly string[] }
+}
+
+/** The services that must have tasks first. A task that runs with another service cannot be placed before that service. */
+export function namesAwaited({ dependsOn = [], placement }: Awaiting = {}): readonly string[] {
+  return [...dependsOn.map((each) => resolveDependency(each).service), ...(placement?.with ?? [])]
+}
+
 /** The names on a cycle from `start` back to `start`, or undefined if there is none. */
 export function dependencyCycle(
   start: string,

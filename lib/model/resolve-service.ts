@@ -8,6 +8,7 @@ import { checkFiles } from './check-files.js'
 import { checkHealth } from './check-health.js'
 import { checkMounts, checkScopedMounts } from './check-mounts.js'
 import { checkOrder } from './check-order.js'
+import { checkPlacement } from './check-placement.js'
 import { refuseContradictoryRollout, refuseImpossibleCanary } from './check-rollout.js'
 import { parseConstraints, parseSpread } from './constraints.js'
 import { abilitiesOf, driverOf, isContainer } from './driver-abilities.js'
@@ -81,6 +82,7 @@ function checkSpec(value: unknown): ServiceSpec {
   const spec = plain as ServiceSpec
   checkMode(spec)
   checkOrder(spec)
+  checkPlacement(spec)
   check(optional(isContainer(spec.task) ? proxyLabelsSchema : labelsSchema), spec.labels, 'labels')
   checkSecretTargets(spec)
   checkContainerTask(spec.task)

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Autoscale, Autoscaled } from './autoscale.js'
 import type { ContainerSettings } from './container.js'
+import type { GenericNeeds } from './generic.js'
 import type { HealthCheck, ReadyCheck } from './health.js'
 import type { ResolvedRoute, Route } from './http-route.js'
 import type { LocalImage } from './image.js'
@@ -71,6 +72,11 @@ export interface TaskTemplate {
       readonly cpus?: number
       /** Memory to set aside. */
       readonly memoryBytes?: number
+      /**
+       * Whole resources that nodes declare, by kind, such as `{ gpu: 1 }`. `all` takes all that the node has of a kind. The task
+       * finds its ids in `SKEIN_RESOURCE_GPU` and the like.
+       */
+      readonly generic?: Readonly<Record<string, number | 'all'>>
     }
     /** The most that a task may use. The `process` and `inline` drivers do not enforce it. */
     readonly limit?: {
@@ -107,6 +113,12 @@ export interface Placement {
   readonly spread?: readonly string[]
   /** At most this many tasks of the service on one node; 0: no bound. */
   readonly maxPerNode?: number
+  /** `binpack` fills the fullest node that has room, so that other nodes stay empty. Default 'spread'. */
+  readonly strategy?: 'spread' | 'binpack'
+  /** Names of services of the same namespace. Tasks run only on nodes that have a task of each, and follow when those move. */
+  readonly with?: readonly string[]
+  /** Names of services of the same namespace. No node runs tasks of both this service and one of those. */
+  readonly apartFrom?: readonly string[]
 }
 
 export interface RestartPolicy {
@@ -204,7 +216,7 @@ export interface ResolvedTask
   readonly usesImageStopSignal?: true
   readonly stopGraceMs: number
   readonly selfFenceAfterMs: number | undefined
-  readonly reserve: { readonly cpuNanos: number; readonly memoryBytes: number }
+  readonly reserve: { readonly cpuNanos: number; readonly memoryBytes: number; readonly generic?: GenericNeeds }
   readonly limit: { readonly cpuNanos: number | undefined; readonly memoryBytes: number | undefined; readonly pids?: number }
   readonly options: unknown
   readonly secrets: readonly PayloadRef[]

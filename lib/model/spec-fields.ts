@@ -11,6 +11,7 @@ import { type CanaryPolicy, canaryDefaults } from './canary.js'
 import type { ContainerSettings } from './container.js'
 import { defaultTimezone } from './cron.js'
 import { copyForm } from './files.js'
+import { genericNeedsSchema } from './generic.js'
 import { defaultRetries, type HealthCheck, type ReadyCheck, readyDefaults } from './health.js'
 import { hostForm, pathForm, type Route } from './http-route.js'
 import { replicasMax } from './mode.js'
@@ -239,6 +240,8 @@ export const fileAccessFields = {
 const reserve = {
   cpus: { level: 1, change: 'replace', tenant: true, schema: cpus, default: 0 },
   memoryBytes: { level: 1, change: 'replace', tenant: true, schema: bytesFrom(0), default: 0 },
+  // No quota counts these, so a tenant could take them all.
+  generic: { level: 5, change: 'replace', tenant: 'devices', schema: genericNeedsSchema },
 } as const
 
 const limit = {
@@ -565,6 +568,9 @@ const placement = {
     schema: wholeNumber(0, replicasMax, 'tasks on one node, 0 for no bound'),
     default: 0,
   },
+  strategy: { level: 5, change: 'version', tenant: true, schema: oneOf(['spread', 'binpack']), default: 'spread' },
+  with: { level: 5, change: 'version', tenant: true, schema: listOf(serviceName, 16, 'services') },
+  apartFrom: { level: 5, change: 'version', tenant: true, schema: listOf(serviceName, 16, 'services') },
 } as const satisfies Table<Placement>
 
 const restart = {

@@ -4,7 +4,9 @@
  * Source: SwarmKit's constraint enforcer. Here the choice of tasks is deterministic, and a changed service moves by rolling
  * update.
  */
+
 import type { TaskObservation } from '../model/command.js'
+import { type GenericNeeds, scarceKindOf } from '../model/generic.js'
 import type { Node } from '../model/node.js'
 import { addResources, fits, noResources, type Resources, subtractResources } from '../model/resources.js'
 import { displacedMessage, isTerminal, type Task } from '../model/task.js'
@@ -39,12 +41,16 @@ export function* planEnforcement(view: View): Generator<PlanStep, void> {
 function isInOrder(view: View, node: Node, specOf: SpecReader): boolean {
   let cpuNanos = 0
   let memoryBytes = 0
+  const generic: [GenericNeeds, number][] = []
   for (const share of view.sharesOfNode(node.id)) {
     if (share.meantToRun > 0 && !maySuit(view, node, share, specOf)) return false
-    const reserve = specOf(share)?.task.reserve ?? noResources
+    const reserve = specOf(share)?.task.reserve
+    if (reserve === undefined) continue
+    if (reserve.generic !== undefined) generic.push([reserve.generic, share.meantToRun])
     cpuNanos += reserve.cpuNanos * share.meantToRun
     memoryBytes += reserve.memoryBytes * share.meantToRun
   }
+  if (generic.length > 0 && scarceKindOf(node.description?.generic, generic) !== undefined) return false
   return node.description === undefined || fits({ cpuNanos, memoryBytes }, node.description.resources)
 }
 
@@ -55,7 +61,22 @@ function displaced(view: View, node: Node, specOf: SpecReader): readonly Task[] 
   const out = new Set(tasks.filter((task) => !maySuit(view, node, task, specOf) && !isSpared(task)))
   const rest = tasks.filter((task) => !out.has(task))
   for (const task of tooMany(node, rest, specOf)) out.add(task)
-  return [...out]
+  const left = rest.filter((task) => !out.has(task))
+  return [...out, ...beyondGeneric(node, left, specOf)]
+}
+
+/** The tasks whose generic resources the node no longer declares. The oldest tasks stay. */
+function beyondGeneric(node: Node, tasks: readonly Task[], specOf: SpecReader): readonly Task[] {
+  const kept: (readonly [GenericNeeds, number])[] = []
+  return tasks
+    .toSorted((a, b) => a.handle - b.handle)
+    .filter((task) => {
+      const needs = specOf(task)?.task.reserve.generic
+      if (needs === undefined) return false
+      const isBeyond = scarceKindOf(node.description?.generic, [...kept, [needs, 1]]) !== undefined
+      if (!isBeyond) kept.push([needs, 1])
+      return isBeyond
+    })
 }
 
 function rejection({ handle }: Task): TaskObservation {

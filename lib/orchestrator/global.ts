@@ -2,10 +2,12 @@
  * A global service has one slot for each node that suits it. The slot's tasks are pinned to that node and never move. Pure.
  * Source: SwarmKit's global orchestrator. Here global slots have numbers, so restarts and rollouts treat all slots alike.
  */
+
 import { meetsConstraints } from '../model/constraints.js'
 import type { Node } from '../model/node.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import type { Task } from '../model/task.js'
+import { breaks, rulesForStaying } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { isLingering } from './task-facts.js'
 import type { Place } from './update.js'
@@ -59,10 +61,12 @@ export function isSuspended(view: View, { pinnedNode, desired }: Task): boolean 
 }
 
 /** Resources and ports do not count here. A node that lacks them gets a pending task, which gives the reason. */
-function nodesFor(view: View, { task, placement }: ResolvedServiceSpec): readonly string[] {
+function nodesFor(view: View, spec: ResolvedServiceSpec): readonly string[] {
+  const { task, placement } = spec
+  const rules = rulesForStaying(view, spec)
   return [...view.nodes()]
     .filter((node) => isInService(node) && node.description?.drivers.includes(task.driver))
-    .filter((node) => meetsConstraints(node, placement.constraints))
+    .filter((node) => meetsConstraints(node, placement.constraints) && !rules.some((rule) => breaks(rule, node.id)))
     .map(({ id }) => id)
 }
 

@@ -11,7 +11,9 @@ export function heldUpdate(view: View, task: Task): string | undefined {
   const freshness = freshnessOf(view, task.service)
   if (freshness === undefined || freshness.isCurrent(task) || freshness.canReplace(task)) return undefined
   const obstacle = obstacleOf(view, task.service)
-  return obstacle && `${notReplacedWords}: ${obstacle}`
+  const rule = task.specVersion === view.service(task.service)?.specVersion ? freshness.brokenRule(task) : undefined
+  const follows = rule && `cannot ${rule.kind === 'with' ? 'follow' : 'move away from'} ${rule.service}`
+  return obstacle && `${follows ?? notReplacedWords}: ${obstacle}`
 }
 
 const cache = new ViewCache<string | undefined>()

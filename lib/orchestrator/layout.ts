@@ -45,7 +45,13 @@ export function* wholeLayoutOf(course: Course): Generator<PlanStep, Layout> {
   if (spec.mode.isGlobal) return { ...globalPlaces(view, spec, all), resting: noneResting }
   const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
   yield nothing
-  const { places: kept, undecidedUntilMs } = yield* keptOf(taken, spec.mode.replicas, service.updatedAtMs, nowMs)
+  const { places: kept, undecidedUntilMs } = yield* keptOf(
+    taken,
+    spec.mode.replicas,
+    service.updatedAtMs,
+    nowMs,
+    spec.placement.strategy,
+  )
   yield nothing
   const surplus: Task[] = []
   if (kept.length < taken.length) {

@@ -2,6 +2,7 @@
  * Chooses the slots to keep in a scale-down. Pure.
  * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
  */
+import type { Placement } from '../model/service.js'
 import { endedWithNode, settledMs, type Task, wasDisplaced } from '../model/task.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
 import type { Slot } from './slots.js'
@@ -25,16 +26,18 @@ export interface Kept {
  * crowded nodes. Within a node, slots that are not running go first, then the highest numbers.
  * @param taken The occupied slots, sorted by number.
  * @param changedAtMs When the service was last changed.
+ * @param strategy With `binpack`, the nodes with the fewest slots are emptied first.
  */
 export function* keptOf(
   taken: readonly Place[],
   replicas: number,
   changedAtMs: number,
   nowMs: number,
+  strategy?: Placement['strategy'],
 ): Generator<PlanStep, Kept> {
   if (taken.length <= replicas) return { places: taken, undecidedUntilMs: undefined }
   if (replicas === 0) return { places: [], undecidedUntilMs: undefined }
-  const { ranked, placedCount } = yield* inOrderOfKeeping(taken, nowMs)
+  const { ranked, placedCount } = yield* inOrderOfKeeping(taken, nowMs, strategy)
   const kept = ranked.slice(0, replicas)
   // A slot that would go could take the place of a kept slot that turns out to fail.
   if (placedCount > replicas) {
@@ -51,6 +54,7 @@ export function* keptOf(
 function* inOrderOfKeeping(
   places: readonly Place[],
   nowMs: number,
+  strategy: Placement['strategy'],
 ): Generator<PlanStep, { ranked: Place[]; placedCount: number }> {
   const counts = new Map<string, number>()
   /** Round 0 holds the first slot of each node, round 1 the second, and so on. */
@@ -73,6 +77,11 @@ function* inOrderOfKeeping(
   yield* inSteps(places, (place) => runs(place) || rank(place))
   const placed: Place[] = []
   yield* inSteps(rounds, (round) => placed.push(...round))
+  if (strategy === 'binpack') {
+    const ranks = new Map([...counts].sort(([, a], [, b]) => b - a).map(([node], at) => [node, at]))
+    const rankOf = (place: Place): number => ranks.get(onNode(place) ?? '') ?? 0
+    placed.sort((a, b) => rankOf(a) - rankOf(b))
+  }
   return { ranked: placed.concat(homeless, failing), placedCount: placed.length }
 }
 

@@ -7,8 +7,8 @@
 import { meetsConstraints } from '../model/constraints.js'
 import type { Node } from '../model/node.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
-import type { Task } from '../model/task.js'
-import { hasRoomFor, hasRoomInPlaceOf, isHomeless } from '../scheduler/index.js'
+import { isTerminal, type Task } from '../model/task.js'
+import { breaks, hasRoomFor, hasRoomInPlaceOf, isHomeless, type Rule, rulesForStaying } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { earlier } from './plan.js'
 import { isSameProgram } from './program.js'
@@ -42,6 +42,7 @@ export class Freshness {
   readonly #spec: ResolvedServiceSpec
   readonly #sameTemplate = new Map<number, boolean>()
   readonly #replaceable = new Map<string, boolean>()
+  readonly #rules: readonly Rule[]
   #hasRoom: boolean | undefined
   #full: boolean | undefined
 
@@ -53,13 +54,25 @@ export class Freshness {
     this.#view = view
     this.#service = service
     this.#spec = spec
+    // Global tasks and the tasks of jobs never move.
+    this.#rules = spec.mode.isGlobal || spec.mode.job !== undefined ? [] : rulesForStaying(view, spec)
+  }
+
+  /** The rule of affinity for which a task has to move. A follower stays where it is while the other service runs nowhere. */
+  brokenRule({ node, specVersion, observed }: Placed & Partial<Pick<Task, 'observed'>>): Rule | undefined {
+    if (node === undefined || (observed !== undefined && isTerminal(observed))) return undefined
+    const isLeftAlone = ({ service, nodes }: Rule): boolean =>
+      nodes.size === 0 && this.#view.spec(this.#service.id, specVersion)?.placement.with?.includes(service) === true
+    return this.#rules.find((rule) => breaks(rule, node) && !isLeftAlone(rule))
   }
 
   /**
    * True if the task has the current spec version, or has the same template and a node that the current placement allows.
+   * A task that breaks a rule of affinity is outdated too, so that it moves as in an update: within the budget, and only if there is room.
    * Changing only the restart policy replaces no task, because that policy is always read from the current spec.
    */
-  isCurrent(task: Placed): boolean {
+  isCurrent(task: Placed & Partial<Pick<Task, 'observed'>>): boolean {
+    if (this.#rules.length > 0 && this.brokenRule(task) !== undefined) return false
     if (task.specVersion === this.#service.specVersion) return true
     const node = task.node === undefined ? undefined : this.#view.node(task.node)
     if (node === undefined || !this.#isSameTemplate(task.specVersion)) return false

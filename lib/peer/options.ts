@@ -14,6 +14,7 @@ import { checkMachines } from '../machines/index.js'
 import { isAddressRange } from '../model/address-ranges.js'
 import { checkLabels, checkNodeName } from '../model/check-node.js'
 import { driverAbilities } from '../model/driver-abilities.js'
+import { declaredIds, type GenericIds } from '../model/generic.js'
 import type { AcmeOptions, HttpPorts } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
 import { mapOf, nearest, wholeNumber } from '../model/validate.js'
@@ -66,6 +67,11 @@ export interface PeerOptions {
   readonly name?: string
   /** At most 4 KiB in total when joining. An operator may add more later. */
   readonly labels?: Readonly<Record<string, string>>
+  /**
+   * Whole resources that tasks can reserve here, by kind: their ids, or a count n for the ids 0 to n - 1. For example
+   * `{ gpu: 2 }`. Give it at every start. See docs/guides/placement.md.
+   */
+  readonly genericResources?: Readonly<Record<string, number | readonly string[]>>
   /** Applies only at the first join; operators change it later. Managers run tasks too unless drained. Default 'active'. */
   readonly availability?: Availability
   /**
@@ -114,6 +120,7 @@ export interface ResolvedPeerOptions {
   /** False if `name` was generated. */
   readonly isNamed: boolean
   readonly labels: Readonly<Record<string, string>>
+  readonly genericResources: GenericIds
   readonly availability: Availability
   /** False if `availability` was not given. */
   readonly isAvailabilityGiven: boolean
@@ -167,6 +174,7 @@ const schema = v.strictObject({
   datagrams: v.optional(v.boolean('expected true or false')),
   name: v.optional(v.string()),
   labels: v.optional(mapOf(v.string(), v.string('expected a text'))),
+  genericResources: v.optional(v.unknown()),
   availability: v.optional(v.picklist(['active', 'pause', 'drain'])),
   managers: v.optional(whole(1, 15)),
   machines: v.optional(v.unknown()),
@@ -276,6 +284,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     name: options.name ?? madeUpName(hostname, random),
     isNamed: options.name !== undefined,
     labels: options.labels ?? {},
+    genericResources: checkedAs('genericResources', options.genericResources ?? {}, declaredIds),
     availability: options.availability ?? 'active',
     isAvailabilityGiven: options.availability !== undefined,
     votersWanted: options.managers,
@@ -299,9 +308,9 @@ function unknownOption(path: string): string {
   return `unknown option; ${near === undefined ? '' : `did you mean ${near}? `}known are ${known.join(', ')}`
 }
 
-export function checkedAs(option: string, value: unknown, check: (value: unknown, path: string) => unknown): void {
+export function checkedAs<T>(option: string, value: unknown, check: (value: unknown, path: string) => T): T {
   try {
-    check(value, option)
+    return check(value, option)
   } catch (cause) {
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', messageOf(cause), { option, got: value }, { cause })
   }

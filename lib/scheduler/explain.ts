@@ -5,7 +5,8 @@ import { formatClaim } from '../model/port.js'
 import type { Resources } from '../model/resources.js'
 import { dataWords } from '../model/volume.js'
 import type { VolumeHome } from '../store/nouns/volume/queries.js'
-import { type Filters, refusal } from './filters.js'
+import type { Rule } from './affinity.js'
+import { type Filters, refusal, type Scarcity } from './filters.js'
 import type { Group } from './groups.js'
 import type { HeldPort, NodeTable } from './node-table.js'
 import type { Turn } from './turn.js'
@@ -22,6 +23,9 @@ export type PlacementReason = { readonly nodes: number; readonly names: readonly
   /** One task's reservation, and the most that any of these nodes has free. CPU is in cpuNanos, memory in bytes. */
   | { readonly kind: 'cpu' | 'memory'; readonly need: number; readonly mostFree: number }
   | { readonly kind: 'maxPerNode'; readonly limit: number }
+  | { readonly kind: 'generic'; readonly resource: string; readonly need: number | 'all'; readonly mostFree: number }
+  /** `isOwn`: the rule stands in the task's own spec. `isAbsent`: the other service has no task on any node. */
+  | { readonly kind: 'with' | 'apartFrom'; readonly service: string; readonly isOwn: boolean; readonly isAbsent: boolean }
 )
 
 /** The result of the last pass for a group with unplaced tasks. Reports are kept in memory and never enter the log. */
@@ -61,14 +65,17 @@ export function explain(
     const held = code === refusal.port ? asSeenBy(group, filters.heldPort(row)) : undefined
     const obstacle = code === refusal.runtime ? (filters.runtimeObstacle(row) ?? '') : ''
     const home = filters.volumeElsewhere(row)
-    const key = `${code} ${obstacle}${home?.volume ?? held?.service ?? constraint}`
+    const rule = code === refusal.affinity ? filters.brokenRule(row) : undefined
+    const scarcity = code === refusal.generic ? filters.scarcest(row) : undefined
+    const key = `${code} ${obstacle}${home?.volume ?? held?.service ?? scarcity?.kind ?? (rule ? `${rule.kind} ${rule.service}` : constraint)}`
     let tally = reasons.get(key)
     if (tally === undefined) {
-      tally = { code, obstacle, home, constraint, held, nodes: 0, names: [], mostFree: 0 }
+      tally = { code, obstacle, home, constraint, held, rule, scarcity, nodes: 0, names: [], mostFree: 0 }
       reasons.set(key, tally)
     }
     tally.nodes++
     if (tally.names.length < namesMax) tally.names.push(node.name)
+    if (scarcity !== undefined) tally.mostFree = Math.max(tally.mostFree, scarcity.free)
     if (code === refusal.cpu) tally.mostFree = Math.max(tally.mostFree, table.freeCpuNanos[row]!)
     if (code === refusal.memory) tally.mostFree = Math.max(tally.mostFree, table.freeMemoryBytes[row]!)
   }
@@ -91,6 +98,8 @@ interface Tally {
   readonly constraint: string
   readonly home: VolumeHome | undefined
   readonly held: HeldPort | undefined
+  readonly rule: Rule | undefined
+  readonly scarcity: Scarcity | undefined
   nodes: number
   readonly names: string[]
   mostFree: number
@@ -101,9 +110,13 @@ function asSeenBy({ spec }: Group, held: HeldPort | undefined): HeldPort | undef
   return held === undefined || held.namespace === spec.task.namespace ? held : { ...held, service: 'another namespace' }
 }
 
-function reasonOf({ code, obstacle, home, constraint, held, nodes, names, mostFree }: Tally, { spec }: Group): PlacementReason {
+function reasonOf(tally: Tally, { spec }: Group): PlacementReason {
+  const { code, obstacle, home, constraint, held, rule, scarcity, nodes, names, mostFree } = tally
   const some = { nodes, names }
   if (home !== undefined) return { kind: 'volume', home, ...some }
+  if (rule !== undefined)
+    return { kind: rule.kind, service: rule.service, isOwn: rule.isOwn, isAbsent: rule.nodes.size === 0, ...some }
+  if (scarcity !== undefined) return { kind: 'generic', resource: scarcity.kind, need: scarcity.need, mostFree, ...some }
   if (held !== undefined) {
     const service = held.namespace === spec.task.namespace ? held.service : 'another namespace'
     return { kind: 'port', port: formatClaim(held), service, ...some }
@@ -171,6 +184,12 @@ export function describeReason(reason: PlacementReason): string {
       return `${nodes} ${lack} CPU (need ${cpus(reason.need)}, most free ${cpus(reason.mostFree)})`
     case 'memory':
       return `${nodes} ${lack} memory (need ${bytes(reason.need)}, most free ${bytes(reason.mostFree)})`
+    case 'generic':
+      return `${nodes} ${lack} ${reason.resource} (need ${reason.need}, most free ${reason.mostFree})`
+    case 'with':
+      return `${nodes} ${lack} a task of ${reason.service}${reason.isAbsent ? ', which runs nowhere' : ''} (placement.with)`
+    case 'apartFrom':
+      return `${nodes} ${reason.nodes === 1 ? 'has' : 'have'} a task of ${reason.service} (placement.apartFrom${reason.isOwn ? '' : ` of ${reason.service}`})`
     case 'maxPerNode':
       return `${nodes} ${reason.nodes === 1 ? 'has' : 'have'} the most tasks allowed per node (${reason.limit})`
   }

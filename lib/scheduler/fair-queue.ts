@@ -125,7 +125,7 @@ export class FairQueue {
       const turn: Turn = { own: waiter, ahead: ahead.slice(0, aheadNamedMax), aheadCount: ahead.length, largest }
       let lacksRoom = false
       for (const { ops, report } of this.#place({ ...group, tasks: this.#left.get(group) ?? [] })) {
-        const waits = report?.reasons.some(({ kind }) => kind === 'cpu' || kind === 'memory') === true
+        const waits = report?.reasons.some(({ kind }) => kind === 'cpu' || kind === 'memory' || kind === 'generic') === true
         lacksRoom ||= waits
         yield { ops, report: report && waits ? { ...report, turn } : report }
       }

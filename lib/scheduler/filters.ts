@@ -1,8 +1,9 @@
 /** Decides how many tasks of a group each node can take, or why a node can take none. */
-import { driverObstacle } from '../model/driver-status.js'
 
+import { driverObstacle } from '../model/driver-status.js'
 import { claimsOfTask, type PortClaim } from '../model/port.js'
 import type { VolumeHome } from '../store/nouns/volume/queries.js'
+import { breaks, type Rule } from './affinity.js'
 import type { Group } from './groups.js'
 import { type HeldPort, type NodeTable, status } from './node-table.js'
 
@@ -23,7 +24,17 @@ export const refusal = {
   port: 13,
   runtime: 14,
   volume: 15,
+  affinity: 20,
+  generic: 21,
 } as const
+
+export interface Scarcity {
+  readonly kind: string
+  readonly need: number | 'all'
+  readonly free: number
+  /** The number of tasks for which `free` suffices. */
+  readonly tasks: number
+}
 
 /** The filters of one group. Masks are computed once, so checking a node takes constant time. */
 export class Filters {
@@ -33,6 +44,8 @@ export class Filters {
   readonly #drivers: Uint8Array
   readonly #constraints: Uint8Array
   readonly #releases: Uint8Array
+  readonly #rules: readonly Rule[]
+  readonly #generic: readonly (readonly [kind: string, need: number | 'all'])[]
 
   constructor(table: NodeTable, group: Group) {
     this.#table = table
@@ -41,6 +54,8 @@ export class Filters {
     this.#drivers = table.driverMask(group.spec.task.driver)
     this.#constraints = table.constraintMask(group.spec.placement.constraints)
     this.#releases = table.levelMask(group.spec.task)
+    this.#rules = table.rulesFor(group.spec)
+    this.#generic = Object.entries(group.spec.task.reserve.generic ?? {})
   }
 
   /** Sets `table.room` to the number of tasks that each node can take, at most the group's size. Returns the sum. */
@@ -56,7 +71,9 @@ export class Filters {
       if (this.#releases[row] === 0) continue
       if (this.runtimeObstacle(row) !== undefined) continue
       if (this.volumeElsewhere(row) !== undefined) continue
+      if (this.#rules.length > 0 && this.brokenRule(row) !== undefined) continue
       let most = size
+      if (this.#generic.length > 0) most = Math.min(most, this.scarcest(row).tasks)
       if (reserve.cpuNanos > 0) most = Math.min(most, Math.floor(freeCpuNanos[row]! / reserve.cpuNanos))
       if (reserve.memoryBytes > 0) most = Math.min(most, Math.floor(freeMemoryBytes[row]! / reserve.memoryBytes))
       if (maxPerNode > 0) most = Math.min(most, maxPerNode - ofService[row]!)
@@ -79,11 +96,27 @@ export class Filters {
     if (this.#constraints[row] !== 0) return refusal.constraint
     if (this.#releases[row] === 0) return refusal.release
     if (this.runtimeObstacle(row) !== undefined) return refusal.runtime
+    if (this.brokenRule(row) !== undefined) return refusal.affinity
+    if (this.#generic.length > 0 && this.scarcest(row).tasks === 0) return refusal.generic
     if (reserve.cpuNanos > table.freeCpuNanos[row]!) return refusal.cpu
     if (reserve.memoryBytes > table.freeMemoryBytes[row]!) return refusal.memory
     if (maxPerNode > 0 && table.ofService[row]! >= maxPerNode) return refusal.maxPerNode
     if (this.heldPort(row) !== undefined) return refusal.port
     return refusal.none
+  }
+
+  /** The first rule of affinity that keeps the group off the node. */
+  brokenRule(row: number): Rule | undefined {
+    return this.#rules.find((rule) => breaks(rule, this.#table.nodes[row]!.id))
+  }
+
+  /** Of the generic resources that the group reserves, the one that suffices for the fewest tasks on the node. */
+  scarcest(row: number): Scarcity {
+    const all = this.#generic.map(([kind, need]): Scarcity => {
+      const { amount, free } = this.#table.generic(row, kind, need)
+      return { kind, need, free, tasks: Math.floor(free / amount) }
+    })
+    return all.reduce((a, b) => (b.tasks < a.tasks ? b : a))
   }
 
   /** A port that the group needs and that a task on the node already has. */

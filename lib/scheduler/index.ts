@@ -5,6 +5,7 @@
  * Source: Docker Swarm's filters and spread strategy; the group kernel on columns is ours.
  * @module
  */
+export { breaks, type Rule, rulesForStaying } from './affinity.js'
 export { describeReason, type PlacementReason, type PlacementReport, summaryOf } from './explain.js'
 export { groupKeyOf, isHomeless, maySuit, nodeIsLost, type SpecReader, specReader } from './groups.js'
 export { bindingsOfPath, tiedTo } from './neighbours.js'

@@ -1,6 +1,7 @@
 /** Free resources and task counts of all nodes, stored as columns. Built once per pass and updated as the pass assigns tasks. */
 
 import { type Attribute, attributeOf, meets, readConstraints } from '../model/constraints.js'
+import { amountOf, type GenericNeeds, ofKind } from '../model/generic.js'
 import { softwareOf } from '../model/level.js'
 import { namespaceOf } from '../model/namespace.js'
 import type { Node } from '../model/node.js'
@@ -9,6 +10,7 @@ import type { ResolvedServiceSpec } from '../model/service.js'
 import { levelOfTask } from '../model/task-level.js'
 import type { Share } from '../store/nouns/task/census.js'
 import type { View } from '../store/view.js'
+import { affinitiesOf, affinityKeyOf, type Rule, rulesForPlacing } from './affinity.js'
 
 /** Whether a node accepts tasks at all (`open`), or why it does not. */
 export const status = { open: 0, down: 1, unknown: 2, drained: 3, paused: 4, degraded: 5 } as const
@@ -45,6 +47,12 @@ export class NodeTable {
 
   /** The fixed ports of the tasks on each node, by row. */
   readonly #ports = new Map<number, HeldPort[]>()
+  /** The generic resources that tasks hold, by kind and row. */
+  readonly #generic = new Map<string, Int32Array>()
+  /** See `Planned`. Only services with rules of affinity are noted. */
+  readonly #planned = new Map<string, Set<string>>()
+  readonly #view: View
+  readonly #affinities: ReadonlyMap<string, unknown>
   readonly #rows = new Map<string, number>()
   readonly #constraintMasks = new Map<string, Uint8Array>()
   readonly #driverMasks = new Map<string, Uint8Array>()
@@ -54,6 +62,8 @@ export class NodeTable {
 
   constructor(view: View) {
     this.#cluster = view.cluster
+    this.#view = view
+    this.#affinities = affinitiesOf(view)
     this.nodes = [...view.nodes()]
     const rows = this.nodes.length
     this.rows = Int32Array.from(this.nodes.keys())
@@ -98,6 +108,24 @@ export class NodeTable {
     this.#take(row, spec, count)
     this.total[row]! += count
     this.ofService[row]! += count
+    const key = this.hasAffinities ? affinityKeyOf(spec.task.namespace, spec.name) : ''
+    if (this.#affinities.has(key)) this.#planned.set(key, (this.#planned.get(key) ?? new Set<string>()).add(this.nodes[row]!.id))
+  }
+
+  /** False if no service has `placement.with` or `placement.apartFrom`. */
+  get hasAffinities(): boolean {
+    return this.#affinities.size > 0
+  }
+
+  /** The rules of affinity for a task of this spec, with the assignments of this pass. */
+  rulesFor(spec: ResolvedServiceSpec): readonly Rule[] {
+    return this.hasAffinities ? rulesForPlacing(this.#view, spec, this.#planned) : []
+  }
+
+  /** What one task takes of a generic resource on a node, and what is free there. */
+  generic(row: number, kind: string, need: number | 'all'): { readonly amount: number; readonly free: number } {
+    const offered = ofKind(this.nodes[row]!.description?.generic, kind) ?? 0
+    return { amount: amountOf(need, offered), free: Math.max(0, offered - (this.#generic.get(kind)?.[row] ?? 0)) }
   }
 
   /** The first of these ports that a task on the node already has. */
@@ -111,6 +139,7 @@ export class NodeTable {
       const held = claimsOfTask(task).map((claim) => ({ ...claim, service: name, namespace: task.namespace }))
       this.#ports.set(row, [...(this.#ports.get(row) ?? []), ...held])
     }
+    if (reserve.generic !== undefined) this.#takeGeneric(row, reserve.generic, count)
     this.freeCpuNanos[row]! -= reserve.cpuNanos * count
     this.freeMemoryBytes[row]! -= reserve.memoryBytes * count
     if ((reserve.cpuNanos === 0 && reserve.memoryBytes === 0) || !this.#isShared(row)) return
@@ -118,6 +147,14 @@ export class NodeTable {
     held.cpuNanos += reserve.cpuNanos * count
     held.memoryBytes += reserve.memoryBytes * count
     this.held.set(namespaceOf(task), held)
+  }
+
+  #takeGeneric(row: number, needs: GenericNeeds, count: number): void {
+    for (const [kind, need] of Object.entries(needs)) {
+      const held = this.#generic.get(kind) ?? new Int32Array(this.nodes.length)
+      held[row]! += this.generic(row, kind, need).amount * count
+      this.#generic.set(kind, held)
+    }
   }
 
   #isShared(row: number): boolean {

@@ -8,6 +8,7 @@ import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Op } from '../store/command.js'
 import { type Census, sharesOf } from '../store/nouns/task/census.js'
 import type { View } from '../store/view.js'
+import { pack } from './binpack.js'
 import { explain, type PlacementReport } from './explain.js'
 import { FairQueue, priorityOf } from './fair-queue.js'
 import { Filters } from './filters.js'
@@ -84,7 +85,9 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
   }
   // Place replacements first. On a full cluster, another service must not take the room that an update or crash briefly frees.
   const [first, then]: [Group[], Group[]] = [[], []]
-  for (const group of groups) {
+  // A follower comes after the service that it runs with.
+  const follows = ({ service }: Group): number => Number(view.service(service)?.spec.placement?.with !== undefined)
+  for (const group of table.hasAffinities ? groups.toSorted((a, b) => follows(a) - follows(b)) : groups) {
     const [replacing, homeless]: [number[], number[]] = [[], []]
     for (const handle of group.tasks) {
       const task = view.task(handle)
@@ -192,7 +195,7 @@ function placeAnywhere(table: NodeTable, group: Group, view: View, nowMs: number
   if (placeable > 0) {
     fillPenalty(table, group, group.homes === undefined ? view.census(group.service).failures : [], nowMs)
     const preferences = readSpread(group.spec.placement.spread).map((attribute) => table.valueColumn(attribute))
-    spread(table, preferences, placeable)
+    spread(table, preferences, placeable, group.spec.placement.strategy === 'binpack' ? pack : undefined)
   }
   const nodes = placeable > 0 ? handOut(table, group) : []
   const op: Op = { op: 'tasks.assign', tasks: group.tasks.slice(0, nodes.length), nodes }

@@ -58,12 +58,13 @@ function needed({ level, room }: Pick<Candidates, 'level' | 'room'>, line: numbe
  * when the others are full, regardless of preferences. Otherwise a rack whose only node rejects the task would be chosen every
  * time.
  * @param preferences Per spread preference the column of value ranks, outermost first.
+ * @param leaf Distributes tasks among the nodes that agree in all preferences.
  */
-export function spread(table: NodeTable, preferences: readonly Int32Array[], count: number): void {
+export function spread(table: NodeTable, preferences: readonly Int32Array[], count: number, leaf = fillLeaf): void {
   table.given.fill(0)
   const penalties = penaltiesWithRoom(table)
   if (penalties.length <= 1) {
-    fillBranch(table, table.rows, preferences, count)
+    fillBranch(table, table.rows, preferences, count, leaf)
     return
   }
   const room = table.room.slice()
@@ -71,7 +72,7 @@ export function spread(table: NodeTable, preferences: readonly Int32Array[], cou
   for (const penalty of penalties) {
     if (left === 0) break
     for (let row = 0; row < room.length; row++) table.room[row] = table.penalty[row] === penalty ? room[row]! : 0
-    fillBranch(table, table.rows, preferences, left)
+    fillBranch(table, table.rows, preferences, left, leaf)
     left = count - sumOver(table.rows, table.given)
   }
   table.room.set(room)
@@ -84,9 +85,15 @@ function penaltiesWithRoom({ room, penalty }: NodeTable): readonly number[] {
   return [...found].sort((a, b) => a - b)
 }
 
-function fillBranch(table: NodeTable, rows: Int32Array, [values, ...deeper]: readonly Int32Array[], count: number): void {
+function fillBranch(
+  table: NodeTable,
+  rows: Int32Array,
+  [values, ...deeper]: readonly Int32Array[],
+  count: number,
+  leaf: typeof fillLeaf,
+): void {
   if (values === undefined) {
-    fillLeaf(table, rows, count)
+    leaf(table, rows, count)
     return
   }
   const branches = branchesOf(rows, values)
@@ -97,7 +104,7 @@ function fillBranch(table: NodeTable, rows: Int32Array, [values, ...deeper]: rea
   // Using the level as tie-breaker makes all branches at the water line equal, so the first label value wins.
   const given = waterFill({ level, room, tie: level }, count)
   for (const [index, branch] of branches.entries()) {
-    if (given[index]! > 0) fillBranch(table, branch, deeper, given[index]!)
+    if (given[index]! > 0) fillBranch(table, branch, deeper, given[index]!, leaf)
   }
 }
 

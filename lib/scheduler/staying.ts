@@ -1,7 +1,9 @@
-/** Returns a replacement to the node that has its slot's image volume, if that node can take it. Pure. */
+/** Returns tasks to the nodes that have their slot's image volume, or their service's followers, if those nodes have room. Pure. */
+
 import { isTerminal, type Task } from '../model/task.js'
 import { lastRunOf } from '../store/nouns/volume/queries.js'
 import type { View } from '../store/view.js'
+import { nodesOfFollowers } from './affinity.js'
 import { Filters } from './filters.js'
 import type { Group } from './groups.js'
 import { type NodeTable, status } from './node-table.js'
@@ -24,8 +26,8 @@ export function volumeGiverOf(view: View, task: Task): Task | undefined {
 
 export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
   const service = view.service(group.service)
-  if (service?.imageVolumesVersion === undefined || group.homes !== undefined)
-    return { tasks: [], nodes: [], others: group.tasks }
+  if (group.homes !== undefined) return { tasks: [], nodes: [], others: group.tasks }
+  if (service?.imageVolumesVersion === undefined) return placeBesideFollowers(table, group, view, nowMs)
   const [tasks, nodes, others]: [number[], string[], number[]] = [[], [], []]
   new Filters(table, group).fillRoom()
   fillPenalty(table, group, view.census(service.id).failures, nowMs)
@@ -45,5 +47,23 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
       nodes.push(giver.node)
     } else if (!freesRoom(giver, row)) others.push(handle)
   }
-  return { tasks, nodes, others }
+  const rest = placeBesideFollowers(table, { ...group, tasks: others }, view, nowMs)
+  return { tasks: [...tasks, ...rest.tasks], nodes: [...nodes, ...rest.nodes], others: rest.others }
+}
+
+/** Gives one task to each node whose followers have lost the service, or are about to. Otherwise those would have to move. */
+function placeBesideFollowers(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
+  const hosts = table.hasAffinities ? [...nodesOfFollowers(view, group.spec)].sort() : []
+  if (hosts.length === 0) return { tasks: [], nodes: [], others: group.tasks }
+  new Filters(table, group).fillRoom()
+  fillPenalty(table, group, view.census(group.service).failures, nowMs)
+  const nodes: string[] = []
+  for (const node of hosts) {
+    const row = table.row(node)
+    if (row === undefined || nodes.length === group.tasks.length) continue
+    if (table.ofService[row]! > 0 || table.room[row] === 0 || !isLightPenalty(table.penalty[row]!)) continue
+    table.give(row, group.spec, 1)
+    nodes.push(node)
+  }
+  return { tasks: group.tasks.slice(0, nodes.length), nodes, others: group.tasks.slice(nodes.length) }
 }

@@ -2,18 +2,21 @@
 
 import { meetsConstraints } from '../model/constraints.js'
 import { driverObstacle } from '../model/driver-status.js'
+import { scarceKindOf } from '../model/generic.js'
 import type { Node } from '../model/node.js'
 import { claimsOfTask, collide } from '../model/port.js'
 import { addResources, fits, noResources } from '../model/resources.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { type Task, wasDisplaced } from '../model/task.js'
 import type { View } from '../store/view.js'
+import { breaks, type Rule, rulesForPlacing } from './affinity.js'
 import { countsForSpread, holdsResources } from './groups.js'
 
 /** True when the node takes tasks, offers the driver, meets the constraints, and is large enough. */
 export function couldRun(node: Node, { task, placement }: ResolvedServiceSpec): boolean {
   if (node.state !== 'ready' || node.availability !== 'active' || node.description === undefined) return false
   if (!node.description.drivers.includes(task.driver) || !fits(task.reserve, node.description.resources)) return false
+  if (task.reserve.generic && scarceKindOf(node.description.generic, [[task.reserve.generic, 1]]) !== undefined) return false
   return driverObstacle(node, task) === undefined && meetsConstraints(node, placement.constraints)
 }
 
@@ -27,20 +30,29 @@ export type Stays = (task: Task) => boolean
 
 /** True if some node has room for one more task of this spec. */
 export function hasRoomFor(view: View, service: Service, spec: ResolvedServiceSpec, stays: Stays): boolean {
-  for (const node of view.nodes()) if (hasRoom(view, node, service, spec, stays)) return true
+  const rules = rulesForPlacing(view, spec)
+  for (const node of view.nodes()) if (obeys(node, rules) && hasRoom(view, node, service, spec, stays)) return true
   return false
 }
 
 /** True when the task's own node has room for another of the service once the task is stopped. */
 export function hasRoomInPlaceOf(view: View, service: Service, spec: ResolvedServiceSpec, replaced: Task, stays: Stays): boolean {
   const node = replaced.node === undefined ? undefined : view.node(replaced.node)
-  return node !== undefined && hasRoom(view, node, service, spec, stays, replaced)
+  return node !== undefined && obeys(node, rulesForPlacing(view, spec)) && hasRoom(view, node, service, spec, stays, replaced)
+}
+
+function obeys({ id }: Node, rules: readonly Rule[]): boolean {
+  return !rules.some((rule) => breaks(rule, id))
 }
 
 function hasRoom(view: View, node: Node, { id }: Service, spec: ResolvedServiceSpec, stays: Stays, without?: Task): boolean {
   if (!couldRun(node, spec) || hasPortTaken(view, node, spec, without)) return false
   const { maxPerNode } = spec.placement
   const { reserve } = spec.task
+  if (reserve.generic !== undefined) {
+    const holders = Array.from(holdersOn(view, node, without), ([task, count]) => [task.reserve.generic, count] as const)
+    if (scarceKindOf(node.description?.generic, [...holders, [reserve.generic, 1]]) !== undefined) return false
+  }
   if (maxPerNode === 0 && reserve.cpuNanos === 0 && reserve.memoryBytes === 0) return true
   const held = { cpuNanos: 0, memoryBytes: 0 }
   for (const [task, count] of holdersOn(view, node, without)) {

@@ -126,7 +126,7 @@ t.test('keys of the specification that are not carried out are reported by path 
       resources:
         limits: {pids: 10}
         reservations:
-          generic_resources: []
+          devices: [{capabilities: [tpu]}]
 models: {}
 volumes: {}
 `)
@@ -138,7 +138,7 @@ volumes: {}
       ['services.web.build', 3],
       ['services.web.restart', 6],
       ['services.web.deploy.resources.limits.pids', 12],
-      ['services.web.deploy.resources.reservations.generic_resources', 14],
+      ['services.web.deploy.resources.reservations.devices[0]', 14],
       ['models', 15],
     ],
   )

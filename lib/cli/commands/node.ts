@@ -3,6 +3,7 @@ import { SkeinError } from '../../base/errors.js'
 import { memory } from '../../base/size-text.js'
 import type { Node } from '../../contract/nodes.js'
 import { driverTroubles } from '../../model/driver-status.js'
+import { ofKind } from '../../model/generic.js'
 import { softwareOf } from '../../model/level.js'
 import { allNamespaces } from '../../model/namespace.js'
 import { type Act, addSharedOptions } from '../command.js'
@@ -67,12 +68,22 @@ export const nodeColumns: readonly Column<Node>[] = [
   { head: 'WHY', text: (node) => (node.state === 'ready' ? (driverTroubles(node) ?? '') : node.why) },
 ]
 
+const genericColumn: Column<Node> = {
+  head: 'GENERIC',
+  text: ({ reserved, description }) =>
+    Object.entries(description?.generic ?? {})
+      .map(([kind, count]) => `${kind} ${ofKind(reserved.generic, kind) ?? 0}/${count}`)
+      .join(', '),
+}
+
 const stateSigns = { ready: '✔', down: '✖', degraded: '◐', unknown: '○' } as const
 const stateTones = { ready: 'good', down: 'bad', degraded: 'waiting', unknown: 'waiting' } as const
 
 async function list(session: Session): Promise<ExitCode> {
   const nodes = await (await session.cluster()).nodes.list(session.call)
-  session.output.list(nodes, nodeColumns, ({ id }) => id)
+  const hasGeneric = nodes.items.some(({ description }) => description?.generic !== undefined)
+  const at = nodeColumns.findIndex(({ head }) => head === 'TASKS')
+  session.output.list(nodes, hasGeneric ? nodeColumns.toSpliced(at, 0, genericColumn) : nodeColumns, ({ id }) => id)
   return exitCodes.done
 }
 

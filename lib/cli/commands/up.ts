@@ -10,7 +10,7 @@ import { allOptions } from '../command.js'
 import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { sayFailure } from '../failure.js'
-import { count, duration, gathered, hostPort, listenAt, pair } from '../flags.js'
+import { count, duration, gathered, hostPort, listenAt, pair, pairOf } from '../flags.js'
 import { journalLine, leaderLine } from '../journal.js'
 import { deservesRestart, noRestartHelps } from '../restart.js'
 import { wordsOf } from '../service-spec/setting.js'
@@ -25,6 +25,7 @@ interface UpOptions extends EngineFlags {
   readonly join?: string
   readonly name?: string
   readonly label?: Readonly<Record<string, string>>
+  readonly genericResource?: Readonly<Record<string, string>>
   readonly availability?: 'active' | 'pause' | 'drain'
   readonly managers?: number
   readonly datagrams: boolean
@@ -60,6 +61,7 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
     .option('--expect <number>', 'identical peers that found the cluster together; needs --join with a founding token', count)
     .option('--name <name>', "unique in the cluster (default: the host's name with a random ending)")
     .option('--label <key=value>', 'label of the node; may be repeated', pair)
+    .option('--generic-resource <kind=count|ids>', 'what tasks can reserve here, as gpu=2 or gpu=ID,ID; may be repeated', joined)
     .addOption(new Option('--availability <state>', 'for tasks (default active)').choices(['active', 'pause', 'drain']))
     .option('--managers <number>', 'voters to keep among the managers, the others are spare (default: all vote)', count)
     .option('--publish-address <ip>', 'where it opens published ports (default: all addresses)')
@@ -170,6 +172,7 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
     ...(options.http !== undefined && { monitoring: { listen: options.http } }),
     ...(options.name === undefined ? {} : { name: options.name }),
     ...(options.label === undefined ? {} : { labels: options.label }),
+    ...(options.genericResource && { genericResources: genericOf(options.genericResource) }),
     ...(options.availability === undefined ? {} : { availability: options.availability }),
     ...(options.expect === undefined ? {} : { expect: options.expect }),
     ...(options.managers === undefined ? {} : { managers: options.managers }),
@@ -182,6 +185,19 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
     ...(options.keepTasks && { keepTasks: true }),
     ...(options.datagrams ? {} : { datagrams: false }),
   }
+}
+
+/** `KIND=VALUE`, gathered over repeats. The values of one kind are joined with commas. */
+function joined(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
+  const [given, value] = pairOf(text)
+  const kind = given.toLowerCase()
+  return { ...before, [kind]: Object.hasOwn(before, kind) ? `${before[kind]},${value}` : value }
+}
+
+/** A single number is a count. With a comma after it, it is an id. */
+function genericOf(flags: Readonly<Record<string, string>>): NonNullable<PeerOptions['genericResources']> {
+  const read = (value: string) => (/^\d+$/.test(value) ? Number(value) : value.split(',').filter(Boolean))
+  return Object.fromEntries(Object.entries(flags).map(([kind, value]) => [kind, read(value)]))
 }
 
 function acmeOf(options: UpOptions, env: CliWorld['env']): Pick<PeerOptions, 'acme'> {

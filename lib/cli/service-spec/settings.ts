@@ -12,6 +12,7 @@ import { integer, pairOf, spreadOf } from '../flags.js'
 import { autoscaleSettings } from './autoscale-settings.js'
 import { containerSettings, portSetting, routeSetting } from './container-settings.js'
 import { configUse, secretUse } from './payload-flag.js'
+import { placementSettings } from './placement-settings.js'
 import { healthSettings, jobSettings, rolloutSettings } from './rollout-settings.js'
 import {
   asCommand,
@@ -284,6 +285,7 @@ export const settings: readonly Setting[] = [
   },
   portSetting,
   routeSetting,
+  ...inGroup('Placement:', placementSettings),
   ...inGroup('Containers:', containerSettings),
   ...inGroup('Health:', healthSettings),
   ...inGroup('Rollouts:', rolloutSettings),

@@ -1,4 +1,5 @@
 import type { CatalogUpdate, ServiceVariable } from '../../model/catalog.js'
+import type { GenericIds } from '../../model/generic.js'
 import type { NodeDescription } from '../../model/node.js'
 import type { ResolvedServiceSpec } from '../../model/service.js'
 import type { DesiredState, TaskState } from '../../model/task.js'
@@ -80,6 +81,8 @@ export interface AssignedTask {
   readonly ownPorts?: readonly number[] | undefined
   /** The worker adds these too. */
   readonly serviceVariables?: readonly ServiceVariable[] | undefined
+  /** The ids of `spec.reserve.generic`, which the worker chooses. */
+  readonly genericIds?: GenericIds | undefined
 }
 
 /** A secret or config that tasks of the node need. */

@@ -1,6 +1,7 @@
 /** Translates a task to the engine's request for a container. Pure. Source: Docker Engine API 1.41, ContainerCreate. */
 
 import type Dockerode from 'dockerode'
+import { gpuKind } from '../../model/generic.js'
 import type { HealthCheck } from '../../model/health.js'
 import { type Scoped, scopeOf } from '../../model/scope.js'
 import type { NetworkBridge } from '../container-names.js'
@@ -101,7 +102,7 @@ export function createBody(task: Assigned, around: ContainerSetting) {
   }
 }
 
-function hostConfig({ spec }: Assigned, around: ContainerSetting) {
+function hostConfig({ spec, genericIds }: Assigned, around: ContainerSetting) {
   const { container = {}, limit } = spec
   return {
     NetworkMode: container.networkMode ?? around.network?.name,
@@ -125,7 +126,7 @@ function hostConfig({ spec }: Assigned, around: ContainerSetting) {
     DnsSearch: container.dns?.search,
     DnsOptions: around.dnsOptions ?? container.dns?.options,
     Devices: container.devices?.map(deviceOf),
-    DeviceRequests: container.cdiDevices && [{ Driver: 'cdi', DeviceIDs: container.cdiDevices }],
+    DeviceRequests: deviceRequests(container.cdiDevices, genericIds?.[gpuKind]),
     ShmSize: container.shmBytes,
     OomScoreAdj: container.oomScoreAdj,
     // The engine refuses a limit above its processor count, although such a limit holds trivially.
@@ -136,6 +137,17 @@ function hostConfig({ spec }: Assigned, around: ContainerSetting) {
     PidsLimit: limit.pids,
     LogConfig: logConfig(container.logging?.driver ?? around.log.driver, container.logging?.options, around.log),
   }
+}
+
+/** A GPU is requested as by `docker run --gpus device=ID`, unless its id is a CDI name. */
+function deviceRequests(cdiDevices: readonly string[] = [], gpus: readonly string[] = []) {
+  const named = [...cdiDevices, ...gpus.filter((id) => id.includes('='))]
+  const plain = gpus.filter((id) => !id.includes('='))
+  const requests = [
+    ...(named.length > 0 ? [{ Driver: 'cdi', DeviceIDs: named }] : []),
+    ...(plain.length > 0 ? [{ Driver: '', DeviceIDs: plain, Capabilities: [['gpu']] }] : []),
+  ]
+  return requests.length > 0 ? requests : undefined
 }
 
 /** A task's port has `published` only in host mode. The peer itself listens on the other published ports. */

@@ -10,6 +10,7 @@ import type { KeyObject } from '../../contract/watch.js'
 import type { Autoscaled } from '../../model/autoscale.js'
 import { openCanaryOf } from '../../model/canary.js'
 import { driverTroubles } from '../../model/driver-status.js'
+import { amountOf, ofKind } from '../../model/generic.js'
 import { isUnready } from '../../model/health.js'
 import type { KeyValue } from '../../model/kv.js'
 import { defaultNamespace, inNamespace } from '../../model/namespace.js'
@@ -149,14 +150,22 @@ export function reservationsOf(view: View, node: string, counts = (_service: str
   let cpuNanos = 0
   let memoryBytes = 0
   let tasks = 0
+  const generic = new Map<string, number>()
   for (const { service, specVersion, meantToRun } of view.sharesOfNode(node)) {
     if (!counts(service)) continue
     const reserve = view.spec(service, specVersion)?.task.reserve
     cpuNanos += (reserve?.cpuNanos ?? 0) * meantToRun
     memoryBytes += (reserve?.memoryBytes ?? 0) * meantToRun
+    for (const [kind, need] of Object.entries(reserve?.generic ?? {})) {
+      const amount = amountOf(need, ofKind(view.node(node)?.description?.generic, kind))
+      generic.set(kind, (generic.get(kind) ?? 0) + amount * meantToRun)
+    }
     tasks += meantToRun
   }
-  return { reserved: { cpus: cpuNanos / 1e9, memoryBytes }, tasks }
+  return {
+    reserved: { cpus: cpuNanos / 1e9, memoryBytes, ...(generic.size > 0 && { generic: Object.fromEntries(generic) }) },
+    tasks,
+  }
 }
 
 export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {

@@ -90,7 +90,10 @@ function leastRunningInDrain(view: View, service: Service, drained: Node): numbe
   const bound = [...view.tasksOfNode(drained.id)].filter(
     (task) => task.service === service.id && isServing(task) && homesOfTask(view, task).length > 0,
   )
-  const stranded = leaving - Math.min(leaving - bound.length, roomFor(view, service.id, spec, leaving, { closed: drained.id }))
+  // The services that it runs with leave the node too.
+  const anywhere = { ...spec, placement: { ...spec.placement, with: [] } }
+  const room = roomFor(view, service.id, anywhere, leaving, { closed: drained.id })
+  const stranded = leaving - Math.min(leaving - bound.length, room)
   const { replicas } = spec.mode
   // Slots that are down for a moment only delay a stop-first move, so judge that by the replicas.
   if (stranded === 0) return policyOf(service, spec).order === 'stop-first' ? replicas - 1 : replicas

@@ -85,6 +85,13 @@ function candidatesFor(spec: ResolvedServiceSpec, reason: PlacementReason, count
         words: `lower task.resources.reserve.memoryBytes to ${amount} (${amount / 2 ** 20} MiB)`,
         spec: reserving({ memoryBytes: alone }),
       }))
+    case 'with':
+    case 'apartFrom': {
+      const { kind, service, isOwn, isAbsent } = reason
+      const words = `${isAbsent ? `start ${service}, or ` : ''}remove ${service} from placement.${kind}`
+      const others = placement[kind]?.filter((each) => each !== service) ?? []
+      return isOwn ? [{ words, spec: { ...spec, placement: { ...placement, [kind]: others } } }] : []
+    }
     case 'drained':
     case 'paused':
       return reason.names.map((opened) => ({ words: `activate node ${opened}`, opened }))
@@ -116,6 +123,9 @@ function lowered(
 
 /** Remedies that need another node or another kind of spec, and so cannot be tried. */
 function hintFor(reason: PlacementReason): string | undefined {
+  if (reason.kind === 'generic')
+    return `add a node that declares ${reason.resource}, with skein up --generic-resource ${reason.resource}=COUNT`
+  if (reason.kind === 'apartFrom') return `add a node, or free one of ${reason.service}`
   if (reason.kind === 'port') return `add a node, or let the cluster choose the port in place of ${reason.port}`
   return reason.kind === 'driver' ? `add a node with the driver '${reason.driver}'` : undefined
 }

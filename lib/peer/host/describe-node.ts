@@ -1,23 +1,26 @@
 import { declarationsOf } from '../../drivers/declaration.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
+import type { GenericIds } from '../../model/generic.js'
 import { ownSoftware } from '../../model/level.js'
 import type { DriverStatus, NodeDescription } from '../../model/node.js'
 import { thisHost } from './system-world.js'
 
 /** Describes this process and its host for the node record. */
-export function describeNode(drivers: readonly RuntimeDriver[]): NodeDescription {
+export function describeNode(drivers: readonly RuntimeDriver[], generic: GenericIds = {}): NodeDescription {
   const { hostname, os, arch, pid, cpus, memoryBytes } = thisHost()
   const resources = { cpuNanos: Math.round(cpus * 1e9), memoryBytes }
   const statuses = drivers.flatMap((driver) =>
     driver.attach && driver.status ? [[driver.name, bounded(driver.status())] as const] : [],
   )
   const driverAbilities = declarationsOf(drivers)
+  const counts = Object.entries(generic).map(([kind, ids]) => [kind, ids.length] as const)
   return {
     hostname,
     os,
     arch,
     pid,
     resources,
+    ...(counts.length > 0 && { generic: Object.fromEntries(counts) }),
     drivers: drivers.map(({ name }) => name),
     software: ownSoftware,
     ...(statuses.length > 0 && { driverStatus: Object.fromEntries(statuses) }),

@@ -17,6 +17,7 @@ import {
   type TaskReport,
 } from '../../contract/peers/session.js'
 import type { Manager } from '../../manager/index.js'
+import { genericCountsSchema } from '../../model/generic.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { read } from '../rpc/read-parameters.js'
 import { answerBeats, BeatRelay } from './heartbeat-relay.js'
@@ -46,6 +47,7 @@ const helloSchema = v.object({
     arch: short,
     pid: v.number(),
     resources,
+    generic: v.exactOptional(genericCountsSchema),
     drivers: v.pipe(v.array(short), v.maxLength(64)),
     driverStatus: v.exactOptional(
       v.pipe(

@@ -118,7 +118,7 @@ const aboutBytesMin = 200
 function nodeBytes(node: Node | undefined): number {
   if (node === undefined) return 0
   const { name, address, labels, description } = node
-  const { hostname = '', os = '', arch = '', drivers = [], driverStatus, driverAbilities } = description ?? {}
+  const { hostname = '', os = '', arch = '', drivers = [], driverStatus, driverAbilities, generic } = description ?? {}
   // Reserve `aboutBytesMin` from the start, so that a node that has joined has room for a typical description.
   return (
     Math.max(
@@ -129,7 +129,7 @@ function nodeBytes(node: Node | undefined): number {
         os,
         arch,
         ...drivers,
-        ...[driverStatus, driverAbilities].flatMap((each) => (each ? JSON.stringify(each) : [])),
+        ...[driverStatus, driverAbilities, generic].flatMap((each) => (each ? JSON.stringify(each) : [])),
       ]),
     ) + bytesOf([name, ...Object.entries(labels).flat()])
   )

@@ -1,0 +1,119 @@
+/**
+ * The rules `placement.with` and `placement.apartFrom`. They name services of the same namespace, and are read from the services'
+ * current specs. `apartFrom` binds both services. `with` binds only the follower, which is the service that has the rule. Pure.
+ */
+import type { ResolvedServiceSpec, Service } from '../model/service.js'
+import { isTerminal } from '../model/task.js'
+import { type Share, sharesOf } from '../store/nouns/task/census.js'
+import type { View } from '../store/view.js'
+
+/** A rule, with the ids of the nodes that have a task of the other service. */
+export interface Rule {
+  readonly kind: 'with' | 'apartFrom'
+  readonly service: string
+  /** False for an `apartFrom` in the other service's spec. */
+  readonly isOwn: boolean
+  readonly nodes: ReadonlySet<string>
+}
+
+/** The nodes that the running pass has given tasks of a service, by `affinityKeyOf`. The view may not show them yet. */
+export type Planned = ReadonlyMap<string, ReadonlySet<string>>
+
+interface Named {
+  readonly followers: Service[]
+  readonly avoiders: Service[]
+}
+
+const indexes = new WeakMap<View, { readonly version: number; readonly named: ReadonlyMap<string, Named> }>()
+
+export function affinityKeyOf(namespace: string | undefined, name: string): string {
+  return `${namespace ?? ''}/${name}`
+}
+
+/** Has an entry for every service that has a rule or is named in one, by `affinityKeyOf`. */
+export function affinitiesOf(view: View): ReadonlyMap<string, Named> {
+  const known = indexes.get(view)
+  if (known?.version === view.version) return known.named
+  const named = new Map<string, Named>()
+  for (const service of view.services()) {
+    const { name, placement } = service.spec
+    if (placement?.with === undefined && placement?.apartFrom === undefined) continue
+    const entryOf = (other: string): Named => {
+      const key = affinityKeyOf(service.namespace, other)
+      const entry = named.get(key) ?? { followers: [], avoiders: [] }
+      named.set(key, entry)
+      return entry
+    }
+    entryOf(name)
+    for (const other of placement.with ?? []) entryOf(other).followers.push(service)
+    for (const other of placement.apartFrom ?? []) entryOf(other).avoiders.push(service)
+  }
+  indexes.set(view, { version: view.version, named })
+  return named
+}
+
+/**
+ * The rules that decide where a new task of this spec may go. A stopping task still keeps others apart, but attracts no follower.
+ * A task of an earlier version obeys only the rules that the current version has too, so that a mistyped rule stops nothing.
+ */
+export function rulesForPlacing(view: View, { name, task, placement }: ResolvedServiceSpec, planned?: Planned): readonly Rule[] {
+  const { namespace } = task
+  const named = affinitiesOf(view).get(affinityKeyOf(namespace, name))
+  if (named === undefined) return []
+  const current = view.serviceByName(name, namespace)?.spec.placement
+  const own = (kind: Rule['kind']) => (placement[kind] ?? []).filter((other) => current?.[kind]?.includes(other))
+  const rule = (kind: Rule['kind'], service: string, isOwn: boolean): Rule => {
+    const hosts = nodesOf(view, view.serviceByName(service, namespace), (share) => kind !== 'with' || share.meantToRun > 0)
+    return { kind, service, isOwn, nodes: new Set([...hosts, ...(planned?.get(affinityKeyOf(namespace, service)) ?? [])]) }
+  }
+  return [
+    ...own('with').flatMap((other) => (isAsleep(view, view.serviceByName(other, namespace)) ? [] : rule('with', other, true))),
+    ...own('apartFrom').map((other) => rule('apartFrom', other, true)),
+    ...named.avoiders.map(({ spec }) => rule('apartFrom', spec.name, false)),
+  ]
+}
+
+/**
+ * The rules that decide where a service's placed tasks may stay. A node keeps its followers while a slot of the other service is
+ * between two tasks there, because that slot is likely to return.
+ */
+export function rulesForStaying(view: View, { task: { namespace }, placement }: ResolvedServiceSpec): readonly Rule[] {
+  const rules: Rule[] = []
+  for (const service of placement.with ?? []) {
+    const other = view.serviceByName(service, namespace)
+    if (isAsleep(view, other)) continue
+    rules.push({ kind: 'with', service, isOwn: true, nodes: new Set([...nodesOf(view, other), ...vacatedBy(view, other)]) })
+  }
+  for (const service of placement.apartFrom ?? [])
+    rules.push({ kind: 'apartFrom', service, isOwn: true, nodes: new Set(nodesOf(view, view.serviceByName(service, namespace))) })
+  return rules
+}
+
+export function breaks({ kind, nodes }: Rule, node: string): boolean {
+  return nodes.has(node) !== (kind === 'with')
+}
+
+/** The ids of the nodes on which other services run with this one. */
+export function nodesOfFollowers(view: View, { name, task }: ResolvedServiceSpec): ReadonlySet<string> {
+  const followers = affinitiesOf(view).get(affinityKeyOf(task.namespace, name))?.followers ?? []
+  // A global follower goes wherever the service goes.
+  const bound = followers.filter(({ spec }) => spec.mode !== 'global')
+  return new Set(bound.flatMap((follower) => nodesOf(view, follower, ({ meantToRun }) => meantToRun > 0)))
+}
+
+/** A follower's requests may be all that can wake a sleeping service, so the follower must not wait for it. */
+function isAsleep(view: View, service: Service | undefined): boolean {
+  return service?.spec.autoscale !== undefined && view.spec(service.id, service.specVersion)?.mode.replicas === 0
+}
+
+function nodesOf(view: View, service: Service | undefined, counts = (_share: Share) => true): readonly string[] {
+  return service === undefined ? [] : [...sharesOf(view.census(service.id))].filter(counts).map(({ node }) => node)
+}
+
+function* vacatedBy(view: View, service: Service | undefined): Generator<string> {
+  if (service === undefined) return
+  for (const slot of view.census(service.id).unsteady.unordered) {
+    const last = [...view.tasksOfSlot(service.id, slot)].findLast(({ node }) => node !== undefined)
+    if (last?.node !== undefined && last.desired !== 'remove' && isTerminal(last.observed)) yield last.node
+  }
+}
