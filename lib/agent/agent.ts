@@ -5,6 +5,7 @@ import { deferred } from '../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { type Logger, silentLogger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
+import type { LogRequest, NodeLine } from '../contract/logs.js'
 import { helloReportsMax, type ManagerAddress, type SessionApi, type TaskReport } from '../contract/peers/session.js'
 import type { DriverHost, LogOptions, RuntimeDriver, UnitLogLine } from '../drivers/driver.js'
 import { DriverRegistry } from '../drivers/registry.js'
@@ -14,6 +15,10 @@ import type { NodeDescription } from '../model/node.js'
 import { stoppedMessage } from '../model/task.js'
 import type { Storage } from '../storage/storage.js'
 import { liveSession, openSession, type SessionParts } from './agent-session.js'
+import { LogArchive, type LogRetention } from './kept-logs/archive.js'
+import { LogCollector } from './kept-logs/collector.js'
+import { searchKept } from './kept-logs/search.js'
+import { segmentsInMemory, segmentsOnDisk } from './kept-logs/segments.js'
 import { taskLogs } from './logs.js'
 import { Reporter, type ReportSink } from './reporter.js'
 import { TaskAccess } from './task-access.js'
@@ -60,6 +65,8 @@ export interface AgentOptions {
   readonly traffic?: TaskTraffic | undefined
   /** Unpacks `task.files`. The agent closes it. */
   readonly folders?: TaskFolders
+  /** Where and for how long the lines of tasks are kept. Without it, they end with their tasks. */
+  readonly logs?: LogRetention & { readonly dir: string | undefined }
   readonly reportFiles?: DriverHost['reportFiles']
   /** Called whenever the leader sends the addresses of the managers. */
   readonly onManagers?: (managers: readonly ManagerAddress[]) => void
@@ -101,6 +108,7 @@ export class Agent implements AsyncDisposable {
   readonly #registry: DriverRegistry
   readonly #db: TaskDb
   readonly #worker: Worker
+  readonly #logs: LogCollector | undefined
   readonly #stopping = new AbortController()
   readonly #fault = deferred<unknown>()
   #ended: Promise<unknown> = Promise.resolve()
@@ -116,7 +124,12 @@ export class Agent implements AsyncDisposable {
     this.#reporter = new Reporter(options.rows)
     this.#registry = new DriverRegistry(options.drivers)
     this.#db = new TaskDb(options.storage)
+    if (options.logs !== undefined) {
+      const store = options.logs.dir === undefined ? segmentsInMemory() : segmentsOnDisk(options.logs.dir)
+      this.#logs = new LogCollector(new LogArchive({ ...options.logs, store, clock: options.clock, logger: this.#logger }))
+    }
     this.#worker = new Worker({
+      logs: this.#logs,
       node: options.node,
       generic: options.generic,
       drivers: this.#registry,
@@ -175,6 +188,7 @@ export class Agent implements AsyncDisposable {
         names: this.#options.traffic?.names,
         blobs: this.#options.blobs,
       })
+    if (this.#stopped === undefined) this.#logs?.archive.open()
     await this.#worker.open()
     if (this.#stopped !== undefined) return
     const { signal } = this.#stopping
@@ -215,6 +229,11 @@ export class Agent implements AsyncDisposable {
     return taskLogs(this.#worker, task, options)
   }
 
+  /** The lines that this node has of a service, also of tasks that are gone. */
+  async *keptLogs(service: string, request: LogRequest, signal: AbortSignal): AsyncGenerator<NodeLine> {
+    if (this.#logs !== undefined) yield* searchKept(this.#logs, service, request, signal)
+  }
+
   async #stop(drain: AgentStopOptions['drain'], unheard: AbortSignal): Promise<void> {
     const { clock } = this.#options
     const tasks = drain === 'keep-containers' ? 'keep' : undefined
@@ -232,6 +251,7 @@ export class Agent implements AsyncDisposable {
     if (drain === 'leave-tasks') await this.#worker.leave(stoppedMessage)
     else await this.#worker.halt(stoppedMessage)
     if (left !== undefined) await this.#reportFinalStates(left, unheard)
+    await this.#logs?.close()
     for (const driver of this.#registry.all()) {
       try {
         await within(clock, driverCloseMs, Promise.resolve(driver.close?.()), undefined, 'close')

@@ -24,6 +24,7 @@ import { type DesiredState, engineLostMessage, isTerminal, neverStartedMessage }
 import type { GenericPool } from './generic-pool.js'
 import { type HealthResult, watchHealth, watchReadiness } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
+import type { LogCollector } from './kept-logs/collector.js'
 import { isStopWanted, laterDesired, next, type Observation, observe, type StepResult } from './task-states.js'
 import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
 import { filledSpec } from './templates.js'
@@ -53,6 +54,7 @@ export interface TaskRunnerOptions {
   readonly ending: AbortSignal
   readonly traffic?: TaskTraffic | undefined
   readonly generic: GenericPool
+  readonly logs?: Pick<LogCollector, 'prepared' | 'remove'> | undefined
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -217,6 +219,7 @@ export class TaskRunner {
     this.desire('remove')
     await this.run()
     if (this.#leaving.signal.aborted) return
+    if (this.#options.logs) await this.#options.logs.remove(this.#report.id)
     try {
       await this.#unit?.remove()
       await this.#options.kept?.remove()
@@ -508,6 +511,7 @@ export class TaskRunner {
 
   #hold(unit: Unit): void {
     this.#unit = unit
+    this.#options.logs?.prepared(this.#report.id, unit)
     this.#prepared.resolve()
   }
 

@@ -14,6 +14,7 @@ import { addResources, noResources, type Resources } from '../model/resources.js
 import { isTerminal, rank, restartedMessage, type TaskState } from '../model/task.js'
 import { Fence, type FencedTask } from './fence.js'
 import { GenericPool } from './generic-pool.js'
+import type { LogCollector } from './kept-logs/collector.js'
 import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { Reporter } from './reporter.js'
@@ -36,6 +37,7 @@ export interface WorkerOptions {
   readonly witness?: TaskWitness | undefined
   readonly traffic?: TaskTraffic | undefined
   readonly folders?: TaskFolders | undefined
+  readonly logs?: LogCollector | undefined
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -350,7 +352,8 @@ export class Worker {
 
   #begin(task: AssignedTask, report: TaskReport, unit: Unit | undefined): void {
     if (this.#closing) return // stopped while the assignment was being written
-    const { drivers, clock, random, logger } = this.#options
+    const { drivers, logs, clock, random, logger } = this.#options
+    logs?.add(task, (options) => runner.logs(options))
     const runner: TaskRunner = new TaskRunner({
       node: this.#options.node,
       task,
@@ -362,6 +365,7 @@ export class Worker {
       predecessors: () => this.#predecessorsOf(task),
       traffic: this.#options.traffic,
       generic: this.#generic,
+      logs,
       ending: this.#ending.signal,
       healthChanged: () => {
         this.#saw(runner)
@@ -378,6 +382,7 @@ export class Worker {
     this.#runners.set(task.id, runner)
     if (task.spec.selfFenceAfterMs !== undefined) this.#fenced.set(task.id, runner)
     this.#saw(runner)
+    logs?.reached(task.id, report.state)
     void this.#guarded(runner.run())
   }
 
@@ -398,6 +403,7 @@ export class Worker {
     this.#options.witness?.saw(this.#runners.get(report.id)?.task ?? task, report)
     if (!this.#leaving.has(report.id)) reporter.update(report)
     if (isTerminal(report.state)) this.#options.folders?.sweep()
+    this.#options.logs?.reached(report.id, report.state)
   }
 
   async #remove(id: string, runner: TaskRunner): Promise<void> {

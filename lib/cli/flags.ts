@@ -37,6 +37,17 @@ export function duration(text: string): number {
   throw new InvalidArgumentError('Expected a duration with a unit, as 10s or 1m30s.')
 }
 
+/** A duration that may begin with days, as 7d or 1d12h. */
+export function longDuration(text: string): number {
+  const durationMs = parseDaysMs(text)
+  if (durationMs !== undefined) return durationMs
+  throw new InvalidArgumentError('Expected a duration with a unit, as 7d or 12h.')
+}
+
+function parseDaysMs(text: string): number | undefined {
+  return parseDurationMs(text.replace(/^(\d{1,5})d/, (_, days) => `${24 * Number(days)}h`))
+}
+
 export function timeout(text: string): number {
   const durationMs = duration(text)
   if (durationMs > 0) return durationMs
@@ -98,7 +109,7 @@ export function spreadOf(text: string): string {
 
 /** A duration ago, or a date; `nowMs` is milliseconds since 1970. */
 export function instant(text: string, nowMs: number): Date | undefined {
-  const agoMs = parseDurationMs(text)
+  const agoMs = parseDaysMs(text)
   if (agoMs !== undefined) return new Date(nowMs - agoMs)
   const at = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN
   return Number.isNaN(at) ? undefined : new Date(at)

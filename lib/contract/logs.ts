@@ -61,14 +61,6 @@ const logRequest = v.strictObject({
   kept: v.optional(v.strictObject({ slot: v.optional(count), generation: v.optional(count) })),
 })
 
-/** A search yields at most this much. The leader holds the answer in memory, to sort it. @internal */
-export const searchLimit = { lines: 10_000, chars: 16 * 1024 * 1024 }
-
-/** @internal */
-export function isSearch({ grep, untilMs }: LogRequest): boolean {
-  return grep !== undefined || untilMs !== undefined
-}
-
 /**
  * A line as a node sends it. Only the answer to `kept` has `task`. That answer begins with the mark `begin`, whose `at` is the
  * node's time: a following reader gets the earlier lines in this answer, and must follow the tasks from then on.

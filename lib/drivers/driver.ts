@@ -104,6 +104,8 @@ export interface Unit {
   remove(): Promise<void>
   /** Yields the task's output, oldest first. */
   logs(options: LogOptions): AsyncIterable<UnitLogLine>
+  /** Hands all output to the sink as it is written, so that the node need not read `logs` to keep it. @internal */
+  copyOutput?(sink: RecordSink): void
   /** Runs a command in the running task's environment. Resolves with the exit code after all output; rejects on abort. */
   exec?(command: readonly string[], options: ExecOptions): Promise<number>
   /** Measures what the running task uses. */
@@ -113,6 +115,9 @@ export interface Unit {
   /** The health check that the task's image declares. The agent runs it. */
   readonly imageHealth?: HealthCheck | undefined
 }
+
+/** Takes whole records in the format of `LogBook`. The caller awaits a returned promise before it writes more. @internal */
+export type RecordSink = (records: Uint8Array) => Promise<void> | undefined
 
 export interface TerminalSize {
   /** The width in characters. */

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { abortable } from '../base/abort.js'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { messageOf } from '../base/errors.js'
-import type { LogOptions, UnitLogLine } from './driver.js'
+import type { LogOptions, RecordSink, UnitLogLine } from './driver.js'
+import { LineSplitter } from './line-splitter.js'
 import { FileSegment, type LogSegment, MemorySegment } from './log-segment.js'
 
 export interface LogBookOptions {
@@ -18,6 +19,8 @@ export interface LogBookOptions {
 
 const newline = 0x0a
 const goesOn = 0x2b
+const droppedText = '[skein: the lines of this task made room for others]'
+const missingText = '[skein: lines are missing here: they were dropped before they were read]'
 
 /**
  * A task's bounded log. The oldest lines are dropped first, and the log can be read while it grows. Each record is `<ISO time>
@@ -37,6 +40,8 @@ export class LogBook {
   linesLost = 0
   /** The error message of the latest failed write. */
   lossReason: string | undefined
+  /** Gets every record that `append` makes. */
+  copy: RecordSink | undefined
 
   constructor(options: LogBookOptions) {
     this.#options = options
@@ -67,6 +72,8 @@ export class LogBook {
       const record = recordOf(head, group)
       const written = this.#segmentFor(record.length).append(record)
       if (written !== undefined) writes.push(written.catch((error: unknown) => this.#lost(group.length, error)))
+      const copied = this.copy?.(record)
+      if (copied !== undefined) writes.push(copied)
     }
     if (writes.length > 0) return Promise.all(writes).then(() => this.#wake())
     this.#wake()
@@ -110,7 +117,7 @@ export class LogBook {
   /** Lines, oldest first. Ends when the log does (`follow`) or at its present end; an aborted signal ends it quietly. */
   async *read(options: LogOptions = {}): AsyncGenerator<UnitLogLine, void, undefined> {
     const { follow = false, tail, signal } = options
-    if (this.#isDropped) yield { stream: 'stderr', at: new Date(), text: '[skein: the lines of this task made room for others]' }
+    if (this.#isDropped) yield { stream: 'stderr', at: new Date(), text: droppedText }
     const isAborted = (): boolean => signal?.aborted === true
     const wanted = (line: UnitLogLine): boolean =>
       (options.streams?.includes(line.stream) ?? true) && (options.since === undefined || line.at >= options.since)
@@ -178,6 +185,29 @@ export class LogBook {
     this.#changed = deferred()
     resolve()
   }
+}
+
+/** Whether a line comes from a log's reader, and not from the task. */
+export function isNotice({ text }: UnitLogLine): boolean {
+  return text === droppedText || text === missingText
+}
+
+/** The records for a line of any driver. Such a line may be too long for one record, or contain line breaks. */
+export function recordsOf({ stream, at, text, bytes, continues }: UnitLogLine): Uint8Array {
+  const lines = new LineSplitter().push(bytes ? Buffer.concat([bytes, Uint8Array.of(newline)]) : Buffer.from(`${text}\n`))
+  if (continues) lines.push((lines.pop() as Uint8Array).subarray(0, -1))
+  return recordOf(Buffer.from(`${at.toISOString()} ${stream === 'stderr' ? stream : 'stdout'} `), lines)
+}
+
+/** A record that tells readers of lost lines before the given records. */
+export function gapRecord(records: Uint8Array): Uint8Array {
+  return recordsOf({ stream: 'stderr', at: new Date(recordAt(Buffer.from(records), 0).atMs), text: missingText })
+}
+
+/** The header of the record that begins at `offset`. */
+export function recordAt(records: Buffer, offset: number): { readonly atMs: number; readonly continues: boolean } {
+  const atMs = Date.parse(records.toString('latin1', offset, offset + 24)) || 0
+  return { atMs, continues: records[offset + headChars - 1] === goesOn }
 }
 
 function fileOf(number: number): string {
@@ -251,9 +281,7 @@ class Reader {
       if (this.#number < this.#first()) {
         this.#number = this.#first()
         this.#offset = 0
-        return [
-          { stream: 'stderr', at: new Date(), text: '[skein: lines are missing here: they were dropped before they were read]' },
-        ]
+        return [{ stream: 'stderr', at: new Date(), text: missingText }]
       }
       const segments = this.#segments()
       const segment = segments[this.#number - this.#first()]
@@ -275,7 +303,8 @@ class Reader {
   }
 }
 
-function decodeLines(bytes: Uint8Array): UnitLogLine[] {
+/** Decodes whole records. */
+export function decodeLines(bytes: Uint8Array): UnitLogLine[] {
   const whole = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   // Decoding all at once is several times as fast as line by line.
   if (isUtf8(whole)) return whole.toString('utf8').slice(0, -1).split('\n').flatMap(decodeLine)

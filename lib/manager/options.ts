@@ -2,7 +2,7 @@ import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
 import type { Params } from '../contract/control.js'
-import type { LogLine } from '../contract/logs.js'
+import type { NodeLine } from '../contract/logs.js'
 import type { Endpoints } from '../contract/networks.js'
 import type { NodeLoad } from '../contract/nodes.js'
 import type { AskProxy } from '../contract/peers/proxy.js'
@@ -75,7 +75,7 @@ export interface ManagerOptions extends Pick<ControlWorld, 'askShelf' | 'bulk' |
   /** A node's reported load. Undefined without a recent report. */
   load(node: string): NodeLoad | undefined
   /** Reads the logs of a task on this peer. */
-  localLogs(task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
+  localLogs(task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
   /** Connects to an address and hangs up; never rejects. */
   readonly dial: NonNullable<DispatcherWorld['dial']>
   /** Reads the logs of a task on another node. */

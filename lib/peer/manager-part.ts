@@ -3,7 +3,7 @@
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
-import type { LogLine, LogRequest } from '../contract/logs.js'
+import type { LogRequest, NodeLine } from '../contract/logs.js'
 import type { Bulk } from '../contract/peers/bulk.js'
 import type { TrustUpdate } from '../contract/peers/join.js'
 import type { AskShelf } from '../contract/peers/shelf.js'
@@ -52,7 +52,7 @@ export interface ManagerPartWorld {
   readonly askShelf: AskShelf
   readonly usage: UsageSources
   ingress(): Ingress
-  localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
+  localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<NodeLine>
 }
 
 export class ManagerPart {

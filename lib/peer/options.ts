@@ -88,6 +88,11 @@ export interface PeerOptions {
   readonly machines?: Readonly<Record<string, StateMachine<unknown, unknown> | MachineMaker>>
   /** Makes `tasks: 'keep'` the default of every stop, also by `signal` or after a failure. The proxy then outlives the peer too. Has no effect without `dir`. */
   readonly keepTasks?: boolean
+  /**
+   * How much this node keeps of each service's output, also after the tasks are gone. `keepMs` is from one second, by default a week.
+   * `bytesMax` is from 1 MiB, by default 100 MiB. See docs/guides/logs.md.
+   */
+  readonly logs?: { readonly keepMs?: number; readonly bytesMax?: number }
   /** Default: warnings and errors go to stderr, at most ten lines in ten seconds, and everything to `DEBUG=skein:*`. */
   readonly logger?: Logger
   /** Serves the dashboard; `peer.dashboard.link()` is the way in. `listen` is host:port, by default a free port on loopback. */
@@ -128,6 +133,7 @@ export interface ResolvedPeerOptions {
   readonly drivers: readonly RuntimeDriver[]
   readonly machines: ReadonlyMap<string, StateMachine<unknown, unknown> | MachineMaker>
   readonly keepTasks: boolean
+  readonly logs: { readonly keepMs: number; readonly bytesMax: number }
   readonly dashboard: PeerOptions['dashboard']
   readonly monitoring: PeerOptions['monitoring']
   readonly logger: Logger
@@ -179,6 +185,12 @@ const schema = v.strictObject({
   managers: v.optional(whole(1, 15)),
   machines: v.optional(v.unknown()),
   keepTasks: v.optional(v.boolean()),
+  logs: v.optional(
+    v.strictObject({
+      keepMs: v.optional(whole(1_000, Number.MAX_SAFE_INTEGER)),
+      bytesMax: v.optional(whole(1024 ** 2, Number.MAX_SAFE_INTEGER)),
+    }),
+  ),
   drivers: v.optional(
     v.array(
       v.pipe(
@@ -291,6 +303,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     drivers,
     machines: checkMachines(options.machines === undefined ? {} : options.machines),
     keepTasks: options.keepTasks === true && dir !== undefined,
+    logs: { keepMs: options.logs?.keepMs ?? 7 * 24 * 3_600_000, bytesMax: options.logs?.bytesMax ?? 100 * 1024 ** 2 },
     logger: options.logger === undefined ? stderrLogger() : guarded(options.logger),
     dashboard: options.dashboard,
     monitoring: options.monitoring,
@@ -302,6 +315,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
 
 function unknownOption(path: string): string {
   if (/^(dashboard|monitoring)(\.|$)/.test(path)) return "expected { listen: 'host:port' } and no other key"
+  if (/^logs(\.|$)/.test(path)) return 'expected { keepMs, bytesMax } and no other key'
   const isTiming = path.startsWith('timing.')
   const known = Object.keys(isTiming ? timing.entries : schema.entries)
   const near = nearest(isTiming ? path.slice('timing.'.length) : path, known)

@@ -21,6 +21,17 @@ t.test('lines go to the stream they were written to, in a pipe as the task wrote
   t.equal(made.err(), 'other@w1 | oh\u001b[31m no\n')
 })
 
+t.test('a search passes its flags on, and a notice goes to stderr without a prefix', async (t) => {
+  const made = world()
+  const text = '[skein] w1 did not answer: the node is down'
+  made.state.logs = [{ task: '', node: 'w1', stream: 'stderr', at: new Date(epochMs), text, notice: 'unanswered' }]
+  t.equal(await run(made, 'service logs web --grep paid -i --stream stdout --since 2d --until 1d12h'), 0)
+  t.same([made.out(), made.err()], ['', `${text}\n`])
+  const [since, until] = [48, 36].map((hours) => new Date(epochMs - hours * 3_600_000))
+  t.match(made.state.calls.at(-1)?.args[1], { grep: 'paid', ignoreCase: true, streams: ['stdout'], since, until })
+  t.equal(await run(made, 'service logs web --follow --until 1h'), 2)
+})
+
 t.test('an access log goes to stdout as a whole', async (t) => {
   const made = world()
   t.equal(await run(made, 'service logs web --access'), 0)

@@ -6,6 +6,7 @@ import { findDifference } from './judge/truth.js'
 import { saveCluster, saveDatabase } from './operator/backups.js'
 import { deployGood, type FollowUp, playChange, type Scene } from './operator/changes.js'
 import { playFault } from './operator/faults.js'
+import { noteLine } from './operator/logs.js'
 import { Operator } from './operator/operator.js'
 import { found, restore, upgrade } from './operator/renewals.js'
 import { upgradeBuild } from './operator/restarts.js'
@@ -69,7 +70,9 @@ export class Year {
   async #playStep(operator: Operator, step: Step): Promise<void> {
     this.#story.tell(`step ${this.played.push(step)}: ${formatStep(step)}`)
     const { action, meanwhile } = step
-    const scene = await this.#setScene(operator, meanwhile === undefined ? [action] : [action, meanwhile.action])
+    const actions = meanwhile === undefined ? [action] : [action, meanwhile.action]
+    const scene = await this.#setScene(operator, actions)
+    const findLine = await noteLine(operator, actions)
     this.judge.holdsSocketsSinceMs = holdsSockets(action) ? performance.now() : undefined
     operator.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     operator.needsRegistry = meanwhile?.action.kind === 'registry-away'
@@ -82,6 +85,7 @@ export class Year {
       await playChange(operator, { kind: 'deploy', version: 'good' }, this.#calmScene(operator))
     if (scene.isTroubled || action.kind === 'drain' || isRenewal(action)) this.#reportsAfterFaults = undefined
     await this.#settle(operator)
+    await findLine()
   }
 
   /** Looks up the roles, and moves the operator to a host that the step leaves alone. */

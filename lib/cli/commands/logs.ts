@@ -1,4 +1,4 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { abortable } from '../../base/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { LogLine } from '../../contract/logs.js'
@@ -14,6 +14,10 @@ export interface LogFlags {
   readonly follow?: boolean
   readonly tail?: number
   readonly since?: string
+  readonly until?: string
+  readonly grep?: string
+  readonly ignoreCase?: boolean
+  readonly stream?: LogLine['stream']
   readonly timestamps?: boolean
   readonly access?: boolean
 }
@@ -21,14 +25,28 @@ export interface LogFlags {
 export function addLogOptions(command: Command): Command {
   return command
     .option('-f, --follow', 'go on with new lines until interrupted')
-    .option('-n, --tail <n>', 'only the last n lines of each task', count)
+    .option('-n, --tail <n>', 'only the last n lines of each task; in a search, of all tasks', count)
     .option('--since <when>', 'only lines since, as 10m or 2026-01-31T12:00:00Z')
+    .addOption(new Option('--until <when>', 'only lines up to then').conflicts('follow'))
+    .option('--grep <text>', 'only lines that contain this text; no regular expression')
+    .option('-i, --ignore-case', 'with --grep: match upper and lower case alike')
+    .addOption(new Option('--stream <name>', 'only lines of this stream').choices(['stdout', 'stderr']))
     .option('-t, --timestamps', 'begin each line with its time')
 }
 
 /** The flags as the API wants them. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function logOptions(session: Session, flags: LogFlags): LogOptions {
-  return { signal: session.signal, follow: flags.follow ?? false, ...tailOf(flags), ...sinceOf(flags, session) }
+  const { follow = false, until, grep, ignoreCase, stream } = flags
+  return {
+    signal: session.signal,
+    follow,
+    ...tailOf(flags),
+    ...sinceOf(flags, session),
+    ...(until !== undefined && { until: instantOf('until', until, session) }),
+    ...(grep !== undefined && { grep }),
+    ...(ignoreCase && { ignoreCase }),
+    ...(stream && { streams: [stream] }),
+  }
 }
 
 /**
@@ -55,7 +73,8 @@ export async function printLogs(
       const time = flags.timestamps === true ? `${line.at.toISOString()} ` : ''
       // A pipe or a file must also get the requests that failed.
       const shown: LogLine = flags.access === true ? { ...line, stream: 'stdout' } : line
-      if (isForPeople) printer.print(`${time}${nameOf(line.task)}@${line.node} | `, shown)
+      if (isForPeople && line.notice !== undefined) printer.print('', line)
+      else if (isForPeople) printer.print(`${time}${nameOf(line.task)}@${line.node} | `, shown)
       else output.line(line, '')
       // Respect backpressure: a pager such as `less` may stop reading for a long time.
       await abortable(output.ready(), signal, 'logs')
@@ -76,10 +95,13 @@ function tailOf({ tail }: LogFlags): Pick<LogOptions, 'tail'> {
   return tail === undefined ? {} : { tail }
 }
 
-export function sinceOf({ since: text }: LogFlags, { world }: Session): Pick<LogOptions, 'since'> {
-  if (text === undefined) return {}
-  const since = instant(text, world.clock.wallMs())
-  if (since !== undefined) return { since }
-  const words = `--since: expected a duration as 10m or a date as 2026-01-31T12:00:00Z, got "${text}"`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'since', got: text })
+export function sinceOf({ since }: LogFlags, session: Session): Pick<LogOptions, 'since'> {
+  return since === undefined ? {} : { since: instantOf('since', since, session) }
+}
+
+function instantOf(option: string, text: string, { world }: Session): Date {
+  const at = instant(text, world.clock.wallMs())
+  if (at !== undefined) return at
+  const words = `--${option}: expected a duration as 10m or a date as 2026-01-31T12:00:00Z, got "${text}"`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, got: text })
 }

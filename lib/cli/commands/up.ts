@@ -10,7 +10,7 @@ import { allOptions } from '../command.js'
 import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { sayFailure } from '../failure.js'
-import { count, duration, gathered, hostPort, listenAt, pair, pairOf } from '../flags.js'
+import { count, duration, gathered, hostPort, listenAt, longDuration, memoryBytes, pair, pairOf } from '../flags.js'
 import { journalLine, leaderLine } from '../journal.js'
 import { deservesRestart, noRestartHelps } from '../restart.js'
 import { wordsOf } from '../service-spec/setting.js'
@@ -32,6 +32,8 @@ interface UpOptions extends EngineFlags {
   readonly publishAddress?: string
   readonly httpPort?: number
   readonly httpsPort?: number
+  readonly logKeep?: number
+  readonly logSize?: number
   readonly trustedProxy?: readonly string[]
   readonly acmeDirectory?: string
   readonly acmeEmail?: string
@@ -79,6 +81,8 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
     .option('--acme-dns-command <command>', 'sets DNS records for wildcard certificates; it runs without a shell', wordsOf)
     .option('--acme-dns-timeout <duration>', 'how long one run of that command may take (default 2m)', duration)
     .option('--acme-dns-wait <duration>', 'the time for a new record to reach all name servers (default 30s)', duration)
+    .option('--log-keep <duration>', "how long this node keeps each service's output (default 7d)", longDuration)
+    .option('--log-size <size>', "how much it keeps of each service's output (default 100MiB)", memoryBytes)
     .option('--trusted-network', 'do not encrypt the traffic of services to nodes with the same flag')
     .option('--no-datagrams', 'links only, no UDP on the port it listens on')
     .option('--invite', 'print the join strings even without a terminal; anyone who reads that output can join')
@@ -179,6 +183,12 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
     ...(options.publishAddress !== undefined && { publishAddress: options.publishAddress }),
     ...(options.httpPort !== undefined && { httpPort: options.httpPort }),
     ...(options.httpsPort !== undefined && { httpsPort: options.httpsPort }),
+    ...((options.logKeep ?? options.logSize) !== undefined && {
+      logs: {
+        ...(options.logKeep !== undefined && { keepMs: options.logKeep }),
+        ...(options.logSize !== undefined && { bytesMax: options.logSize }),
+      },
+    }),
     ...(options.trustedProxy && { trustedProxies: options.trustedProxy.flatMap((list) => list.split(',')) }),
     ...acmeOf(options, world.env),
     ...(options.trustedNetwork && { trustedNetwork: true }),

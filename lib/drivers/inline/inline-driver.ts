@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.js'
 import { deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { refuseUnknown } from '../../model/options.js'
-import type { Assigned, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../driver.js'
+import type { Assigned, LogOptions, RecordSink, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../driver.js'
 import { hostShare } from '../host-share.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { LogBook } from '../log-book.js'
@@ -43,7 +43,7 @@ const abandonedCode = 137
 /**
  * Runs each task as a function of the host process: no isolation, no limits, and nothing that can be killed. A function that ignores
  * its signal is abandoned after the grace (exit code 137): the task counts as ended, whatever the function does later is ignored.
- * Lines are kept in memory and end with this process: 512 KiB of each task, 64 MiB of all that have ended.
+ * The driver holds 512 KiB of each task's lines in memory, and 64 MiB of all that have ended. The node keeps more: see docs/guides/logs.md.
  * @example
  * import { once } from 'node:events'
  * import { createPeer, inlineDriver } from 'skein'
@@ -138,6 +138,10 @@ class InlineUnit implements Unit {
     return this.#log.read(options)
   }
 
+  copyOutput(sink: RecordSink): void {
+    this.#log.copy = sink
+  }
+
   async #run(): Promise<unknown> {
     const { id, service, slot, spec, secrets, configs } = this.#task
     return await this.#work({
@@ -154,7 +158,7 @@ class InlineUnit implements Unit {
 
   #write(stream: UnitLogLine['stream'], text: string): void {
     const splitter = new LineSplitter()
-    // The log is in memory, so the append completes synchronously.
+    // A function cannot be made to wait. The log is in memory, and has the line at once.
     void this.#log.append(stream, splitter.push(Buffer.from(`${text}\n`)))
   }
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import type { ExecOptions, LogOptions, Unit, UnitEnd, UnitLogLine } from '../driver.js'
+import type { ExecOptions, LogOptions, RecordSink, Unit, UnitEnd, UnitLogLine } from '../driver.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { LogBook } from '../log-book.js'
 import type { ReadyCommand } from './command.js'
@@ -127,6 +127,10 @@ export class ProcessUnit implements Unit {
 
   logs(options: LogOptions): AsyncIterable<UnitLogLine> {
     return this.#log.read(options)
+  }
+
+  copyOutput(sink: RecordSink): void {
+    this.#log.copy = sink
   }
 
   async exec(command: readonly string[], options: ExecOptions): Promise<number> {

@@ -3,8 +3,9 @@ import { setMaxListeners } from 'node:events'
 import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { LogPosition } from '../../contract/log-position.js'
+import { isSearch, searchLimit, sizeOf } from '../../contract/log-search.js'
 import type { LogLine, LogRequest } from '../../contract/logs.js'
-import { Channel, sizeOf, sorted, waitingCharsMax } from './merge-logs.js'
+import { Channel, cutLine, noticeLine, sorted, waitingCharsMax } from './merge-logs.js'
 import type { ControlWorld } from './world.js'
 
 /** A followed log asks a node again this long after it has lost the node. */
@@ -35,8 +36,8 @@ export async function* accessLogs(
           if (position.isNew(line)) await lines.push(line)
         }
       } catch (error) {
-        const text = `[skein] the requests that ${node} took are unavailable: ${messageOf(error)}`
-        if (!isReported && !stopped.aborted) await lines.push({ node, task: '', stream: 'stderr', at: new Date(), text })
+        const text = `the requests that ${node} took are unavailable: ${messageOf(error)}`
+        if (!isReported && !stopped.aborted) await lines.push(noticeLine('unanswered', node, text))
         isReported = true
       }
       if (request.follow) await pause(clock, retryMs, stopped)
@@ -54,7 +55,10 @@ export async function* accessLogs(
     if (request.follow) return yield* lines
     void Promise.all(pumps.values()).then(() => lines.end())
     const all = await sorted(lines, request.tail, ({ node }) => node)
-    yield* all.slice(Math.max(0, all.length - (request.tail ?? all.length)))
+    const wanted = Math.min(all.length, request.tail ?? all.length)
+    const given = isSearch(request) ? Math.min(wanted, searchLimit.lines) : wanted
+    yield* all.slice(all.length - given)
+    if (given < wanted) yield cutLine()
   } finally {
     unsubscribe()
     stop.abort()

@@ -1,52 +1,86 @@
-/** The `logs` stream: finds the requested tasks and merges their output. */
+/** The `logs` stream: finds what was asked for, and chooses where its lines come from. */
 
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Params } from '../../contract/control.js'
+import { isSearch } from '../../contract/log-search.js'
 import type { LogLine } from '../../contract/logs.js'
 import { levelOf } from '../../model/level.js'
 import type { Sight } from '../../model/namespace.js'
-import { parseTaskId, type Task as TaskRecord } from '../../model/task.js'
+import { invalidOption } from '../../model/options.js'
+import { parseTaskId } from '../../model/task.js'
 import { findService, findTask } from '../../store/index.js'
 import { within } from '../../store/within.js'
 import { accessLogs } from './access-logs.js'
 import type { StreamContext } from './handlers.js'
+import { keptLogs, type LogScope } from './kept-logs.js'
 import { mergeLogs } from './merge-logs.js'
 import { presentMode } from './present-mode.js'
 import type { ControlWorld } from './world.js'
 
-export async function* logs(world: ControlWorld, request: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
+export async function* logs(world: ControlWorld, asked: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
+  // Only the leader may set `kept`: it makes a node take an id for that of a service.
+  const { kept: _, ...request } = asked
   const { signal } = context
   const { store, agentLogs } = world
+  const isKept = levelOf(store.view().cluster) >= 5
+  if (!isKept && (request.access || isSearch(request))) {
+    const words = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} cluster level 5; see skein level show`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+  }
+  if (request.follow && request.untilMs !== undefined)
+    throw invalidOption('until', 'it does not go with follow; leave one of them out', new Date(request.untilMs))
   if (request.access) {
-    if (levelOf(store.view().cluster) < 5)
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', 'access logs need cluster level 5; see skein level show', { what: 'level' })
     const { id } = findService(within(store.view(), context), request.service ?? '')
     return yield* accessLogs(world, id, request, signal)
   }
+  let scope: LogScope
+  try {
+    scope = scopeOf(world, request, context)
+  } catch (error) {
+    const gone = isKept && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') ? goneScopeOf(world, request.task, context) : undefined
+    if (gone === undefined) throw error
+    let isKnown = isSearch(request)
+    for await (const line of keptLogs(world, gone, { ...request, follow: false }, signal)) {
+      isKnown = true
+      yield line
+    }
+    if (isKnown) return
+    throw error
+  }
+  if (isKept && !request.untilJobEnds) return yield* keptLogs(world, scope, request, signal)
   const open = (task: string, node: string, stop: AbortSignal) => agentLogs(node, task, request, stop)
   const isComplete = (): boolean => {
     const job = within(store.view(), context).service(request.service ?? '')
     return job === undefined || presentMode(store.view(), job).job?.state !== 'running'
   }
-  yield* mergeLogs(
-    { store, tasks: logTasks(world, request, context), open, ...(request.untilJobEnds && { isComplete }) },
-    request,
-    signal,
-  )
+  yield* mergeLogs({ store, tasks: scope.tasks, open, ...(request.untilJobEnds && { isComplete }) }, request, signal)
 }
 
 /** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */
-function logTasks(world: ControlWorld, request: Params<'logs'>, sight: Sight): () => readonly TaskRecord[] {
-  const { store } = world
+function scopeOf({ store }: ControlWorld, request: Params<'logs'>, sight: Sight): LogScope {
   if (request.service !== undefined) {
     const { id } = findService(within(store.view(), sight), request.service)
-    return () => [...store.view().tasksOfService(id)]
+    return { service: id, kept: {}, tasks: () => [...store.view().tasksOfService(id)] }
   }
   if (request.task === undefined)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'logs: name a service or a task', { option: 'service' })
-  const { service, slot, handle } = findTask(within(store.view(), sight), request.task)
+  const { service, slot, generation, handle } = findTask(within(store.view(), sight), request.task)
   // A name like web.1 follows the slot; an id is that one attempt.
   const isAttempt = parseTaskId(request.task) !== undefined
-  return () =>
-    [...store.view().tasksOfService(service)].filter((task) => (isAttempt ? task.handle === handle : task.slot === slot))
+  return {
+    service,
+    kept: isAttempt ? { slot, generation } : { slot },
+    tasks: () =>
+      [...store.view().tasksOfService(service)].filter((task) => (isAttempt ? task.handle === handle : task.slot === slot)),
+  }
+}
+
+/** A task or a slot that the cluster no longer lists. The caller must be able to see its service. */
+function goneScopeOf({ store }: ControlWorld, ref: string | undefined, sight: Sight): LogScope | undefined {
+  const view = within(store.view(), sight)
+  const attempt = parseTaskId(ref ?? '')
+  const [, name = '', slot] = /^(.+)\.(\d{1,9})$/.exec(ref ?? '') ?? []
+  const service = attempt ? view.service(attempt.service) : (view.serviceByName(name) ?? view.service(name))
+  const kept = attempt ? { slot: attempt.slot, generation: attempt.generation } : { slot: Number(slot) }
+  return service && { service: service.id, kept, tasks: () => [] }
 }

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import { sizeOf } from '../../contract/log-search.js'
 import type { LogLine, LogRequest } from '../../contract/logs.js'
 import { isTerminal, type Task, taskId } from '../../model/task.js'
 import type { Store } from '../../store/store.js'
@@ -19,7 +20,7 @@ export interface LogSources {
 /** The buffer size for a slow reader. When the buffer is full, reading from the nodes pauses. */
 export const waitingCharsMax = 256 * 1024
 /** The size limit of one sorted answer, which is held in memory. */
-const charsMax = 256 * 1024 * 1024
+export const charsMax = 256 * 1024 * 1024
 
 /**
  * Merges the logs of several tasks. Without `follow`, the lines are sorted by time and the stream ends. With `follow`, lines
@@ -53,8 +54,7 @@ export async function* mergeLogs(
       // The node has not received the task yet, so there are no logs. The task's next change triggers a retry.
       isEarly = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && !isTerminal(task.observed)
       if (isEarly) return
-      const text = `[skein] the lines of ${id} on ${nodeName} are unavailable: ${messageOf(error)}`
-      await lines.push(named({ stream: 'stderr', at: new Date(), text }))
+      await lines.push(unavailableLine(id, nodeName, messageOf(error)))
     } finally {
       open--
       if (isEarly) {
@@ -112,8 +112,17 @@ export async function sorted(
   return [...bySource.values()].flat().sort((a, b) => a.at.getTime() - b.at.getTime())
 }
 
-/** Includes a fixed overhead, because an empty line uses memory too. */
-export const sizeOf = ({ text }: LogLine): number => text.length + 100
+export function unavailableLine(task: string, node: string, why: string): LogLine {
+  return { stream: 'stderr', at: new Date(), text: `[skein] the lines of ${task} on ${node} are unavailable: ${why}`, task, node }
+}
+
+export function noticeLine(notice: LogLine['notice'] & string, node: string, words: string): LogLine {
+  return { stream: 'stderr', at: new Date(), text: `[skein] ${words}`, task: '', node, notice }
+}
+
+export function cutLine(): LogLine {
+  return noticeLine('cut', '', 'the answer was cut to its newest lines; --until shows earlier ones')
+}
 
 /** A bounded queue with several writers and one reader. Writers wait while the queue is full. */
 export class Channel<T> implements AsyncIterable<T> {

@@ -5,7 +5,7 @@ import type { Logger } from '../../base/logger.js'
 import type { CertificateAuthority } from '../../contract/authority.js'
 import type { CallHead, StreamHead } from '../../contract/call.js'
 import type { Params, Result, StreamVerb, Verb } from '../../contract/control.js'
-import type { LogLine } from '../../contract/logs.js'
+import type { NodeLine } from '../../contract/logs.js'
 import type { Endpoint } from '../../contract/networks.js'
 import type { Bulk } from '../../contract/peers/bulk.js'
 import type { AskShelf } from '../../contract/peers/shelf.js'
@@ -100,10 +100,5 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
   readonly askTask?: AskTask | undefined
-  agentLogs(
-    node: string,
-    task: string,
-    request: Params<'logs'>,
-    signal: AbortSignal,
-  ): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
+  agentLogs(node: string, task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
 }

@@ -1,19 +1,25 @@
 import type { Agent } from '../../agent/index.js'
 import { SkeinError } from '../../base/errors.js'
-import type { LogLine, LogRequest } from '../../contract/logs.js'
+import { isSearch, matching, NewestLines, searchLimit } from '../../contract/log-search.js'
+import type { LogRequest, NodeLine } from '../../contract/logs.js'
+import type { LogOptions, UnitLogLine } from '../../drivers/driver.js'
 import type { Ingress } from '../../ingress/index.js'
 
 /**
  * Streams the log of a local task for a manager.
- * @param task With `request.access`, the id of a service.
- * @throws {SkeinError} ERR_SKEIN_NOT_FOUND
+ * @param task With `request.access` or `request.kept`, the id of a service.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION
  */
 export function localLogs(
   { agent, ingress }: { readonly agent: Agent | undefined; readonly ingress: Ingress | undefined },
   task: string,
   request: LogRequest,
   signal: AbortSignal,
-): AsyncIterable<Omit<LogLine, 'task' | 'node'>> {
+): AsyncIterable<NodeLine> {
+  if (request.kept !== undefined) {
+    if (agent === undefined) throw new SkeinError('ERR_SKEIN_PRECONDITION', 'its peer is still starting', { what: 'agent' })
+    return agent.keptLogs(task, request, signal)
+  }
   const options = {
     follow: request.follow,
     signal,
@@ -21,8 +27,23 @@ export function localLogs(
     ...(request.sinceMs !== undefined && { since: new Date(request.sinceMs) }),
     ...(request.streams && { streams: request.streams }),
   }
-  if (request.access && ingress !== undefined) return ingress.accessLog(task, options)
+  if (request.access && ingress !== undefined)
+    return isSearch(request) ? searched((o) => ingress.accessLog(task, o), options, request) : ingress.accessLog(task, options)
   if (agent === undefined)
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `task ${task} is not on this node`, { kind: 'task', ref: task })
-  return agent.logs(task, options)
+  return isSearch(request) ? matching(agent.logs(task, options), request) : agent.logs(task, options)
+}
+
+/** Applies `tail` to the matches. Without it, one match more than the limit tells the leader that the answer is cut. */
+async function* searched(
+  read: (options: LogOptions) => AsyncIterable<UnitLogLine>,
+  { tail, ...options }: LogOptions,
+  request: LogRequest,
+): AsyncGenerator<UnitLogLine> {
+  const now = new Date()
+  const found = new NewestLines({ ...searchLimit, lines: searchLimit.lines + 1 }, tail)
+  const filter = request.follow ? { ...request, untilMs: now.getTime() - 1 } : request
+  for await (const line of matching(read({ ...options, follow: false }), filter)) found.add(line)
+  yield* found.result().lines
+  if (request.follow) yield* matching(read({ ...options, since: now }), request)
 }

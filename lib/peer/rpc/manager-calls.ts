@@ -19,7 +19,7 @@ type Calls = Pick<ManagerOptions, 'remoteLogs' | 'forward' | 'forwardStream' | '
 const dialMs = 1_000
 /** How long to wait for a link to a worker. Its standby link moves to a new leader within a second. */
 const linkWithinMs = 1_500
-/** A line has at most five fields. */
+/** A line has at most six fields. */
 const lineValuesMax = 32
 const lineSchema = v.object({
   stream: v.picklist(['stdout', 'stderr']),
@@ -27,6 +27,8 @@ const lineSchema = v.object({
   text: v.pipe(v.string(), v.maxLength(1024 * 1024)),
   bytes: v.exactOptional(v.pipe(v.instance(Uint8Array), v.maxLength(1024 * 1024))),
   continues: v.exactOptional(v.literal(true)),
+  task: v.exactOptional(v.pipe(v.string(), v.maxLength(64))),
+  mark: v.exactOptional(v.picklist(['begin', 'full', 'late'])),
 })
 
 export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | 'observe'>, clock: Clock = systemClock): Calls {

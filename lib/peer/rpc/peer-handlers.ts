@@ -5,7 +5,7 @@ import type { Agent } from '../../agent/index.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Shelf } from '../../blobs/index.js'
-import type { LogLine, LogRequest } from '../../contract/logs.js'
+import type { LogRequest, NodeLine } from '../../contract/logs.js'
 import { readCredentialRequest, readJoinRequest, readKeyRequest } from '../../contract/peers/join.js'
 import type { ProxyRequest } from '../../contract/peers/proxy.js'
 import type { ManagerAddress } from '../../contract/peers/session.js'
@@ -36,7 +36,7 @@ export interface HandlerWorld extends ControlHandlerWorld {
   readonly bulk: PeerBulk
   readonly usage: OwnUsage
   shelf(): Shelf
-  localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Omit<LogLine, 'task' | 'node'>>
+  localLogs(task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<NodeLine>
 }
 
 const short = v.pipe(v.string(), v.maxLength(255))

@@ -127,6 +127,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     blobs,
     reportFiles,
     folders: new TaskFolders({ dir: peer.dir && join(peer.dir.tasks, 'code'), logger: peer.options.logger, blobs, reportFiles }),
+    logs: { ...peer.options.logs, dir: peer.dir && join(peer.dir.tasks, 'logs') },
     storage: shared(peer.theDirectory().storage),
     clock: peer.clock,
     random: systemRandom,

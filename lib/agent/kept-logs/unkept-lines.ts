@@ -1,0 +1,55 @@
+/** Finds the lines that a driver has and the archive lacks. The archive's content is the only record of how far a copy has come. */
+import { LogPosition } from '../../contract/log-position.js'
+import type { LogOptions, UnitLogLine } from '../../drivers/driver.js'
+import { decodeLines, isNotice } from '../../drivers/log-book.js'
+import type { LogArchive } from './archive.js'
+import type { Segment } from './segments.js'
+
+export type LineSource = (options: LogOptions) => AsyncIterable<UnitLogLine>
+
+/** A segment, and the size that it had when a read began. */
+export interface Extent {
+  readonly segment: Segment
+  readonly sizeBytes: number
+}
+
+/** An engine stamps the two streams apart, so their lines may be out of order by this much. */
+const disorderMs = 1_000
+
+export function extentsOf(segments: readonly Segment[] = []): readonly Extent[] {
+  return segments.flatMap((segment) => (segment.sizeBytes === 0 ? [] : [{ segment, sizeBytes: segment.sizeBytes }]))
+}
+
+/** The lines of the source that come after those in the extents of its task. */
+export async function* linesAfter(
+  archive: LogArchive,
+  extents: readonly Extent[],
+  source: LineSource,
+  options: Pick<LogOptions, 'follow' | 'signal'>,
+): AsyncGenerator<UnitLogLine> {
+  const { sinceMs, position } = await positionAfter(archive, extents)
+  for await (const line of source({ ...options, ...(sinceMs !== undefined && { since: new Date(sinceMs) }) })) {
+    const { stream, at } = line
+    if (!isNotice(line) && position.isNew({ task: '', stream, at })) yield line
+  }
+}
+
+async function positionAfter(archive: LogArchive, extents: readonly Extent[]) {
+  /** For each stream, the time of its last line and the number of lines with that time. */
+  const last = new Map<string, { readonly at: Date; count: number }>()
+  let sinceMs: number | undefined
+  for (const { segment, sizeBytes } of extents.toReversed()) {
+    if (sinceMs !== undefined && segment.lastMs < sinceMs) break
+    const lines = decodeLines(await archive.read(segment, sizeBytes)).filter((line) => !isNotice(line))
+    for (const { stream, at } of lines.reverse()) {
+      sinceMs ??= at.getTime() - disorderMs
+      const reached = last.get(stream) ?? { at, count: 0 }
+      last.set(stream, reached)
+      if (reached.at.getTime() === at.getTime()) reached.count++
+    }
+  }
+  const position = new LogPosition({})
+  for (const [stream, { at, count }] of last) for (let line = 0; line < count; line++) position.isNew({ task: '', stream, at })
+  position.request()
+  return { sinceMs, position }
+}
