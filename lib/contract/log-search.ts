@@ -12,6 +12,9 @@ export const searchLimit: LogLimit = { lines: 10_000, chars: 16 * 1024 * 1024 }
 /** A longer line is matched in parts of this many pieces, 1 MiB, so that a task without line breaks cannot fill the memory. */
 export const piecesMax = 64
 
+/** Lines can pass from a driver to a reader without any I/O. After this many, the event loop gets a turn. */
+export const linesPerTurn = 500
+
 export function isSearch({ grep, untilMs }: LogRequest): boolean {
   return grep !== undefined || untilMs !== undefined
 }

@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import { settlesWithin } from '../../base/pause.js'
+import { linesPerTurn } from '../../contract/log-search.js'
 import type { AssignedTask } from '../../contract/peers/session.js'
 import type { Unit } from '../../drivers/driver.js'
 import { recordsOf } from '../../drivers/log-book.js'
@@ -33,8 +34,6 @@ interface Entry extends ListedTask {
 const poll = { everyMs: 1_000, tasksMax: 100 }
 /** How long a driver gets to yield the last lines of an ended task. The task's removal and the peer's stop wait for them. */
 const lastLinesMs = 5_000
-/** A driver may yield lines without any I/O, which would keep the event loop to itself. */
-const linesPerTurn = 2_000
 
 export class LogCollector {
   readonly archive: LogArchive

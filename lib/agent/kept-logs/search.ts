@@ -7,6 +7,7 @@ import {
   LineMatcher,
   type LogFilter,
   type LogLimit,
+  linesPerTurn,
   matching,
   NewestLines,
   searchLimit,
@@ -35,8 +36,6 @@ type Found = NewestLines<UnitLogLine & { readonly task: string }>
 const readLimit: LogLimit = { lines: 200_000, chars: 48 * 1024 * 1024 }
 /** A node scans for this long, which is enough for several times the default size. The leader waits longer. */
 const scanMs = 15_000
-/** Longer without a pause, and a driver's lines or the answer could keep the event loop to themselves. */
-const linesPerTurn = 2_000
 
 export async function* searchKept(
   collector: LogCollector,

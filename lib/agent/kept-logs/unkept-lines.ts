@@ -30,7 +30,7 @@ export async function* linesAfter(
   const { sinceMs, position } = await positionAfter(archive, extents)
   for await (const line of source({ ...options, ...(sinceMs !== undefined && { since: new Date(sinceMs) }) })) {
     const { stream, at } = line
-    if (!isNotice(line) && position.isNew({ task: '', stream, at })) yield line
+    if (!isNotice(line) && at.getTime() >= (sinceMs ?? -Infinity) && position.isNew({ task: '', stream, at })) yield line
   }
 }
 

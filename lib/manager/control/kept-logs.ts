@@ -1,8 +1,9 @@
 /** Gathers the lines that the nodes have of a service. Every node is asked, because no table says where its tasks once ran. */
 import { setMaxListeners } from 'node:events'
+import { setImmediate } from 'node:timers/promises'
 import { abortable } from '../../base/abort.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
-import { isSearch, type LogLimit, NewestLines, searchLimit } from '../../contract/log-search.js'
+import { isSearch, type LogLimit, linesPerTurn, NewestLines, searchLimit } from '../../contract/log-search.js'
 import type { LogLine, LogRequest, NodeLine } from '../../contract/logs.js'
 import type { Node } from '../../model/node.js'
 import { parseTaskId, type Task, taskId } from '../../model/task.js'
@@ -76,7 +77,12 @@ export async function* keptLogs(
   // The answers have the earlier lines of these tasks. Tasks that come later are followed from their start.
   const answered = new Set(scope.tasks().map(({ handle }) => handle))
   const results = [together.result(), apart.result()]
-  yield* results.flatMap(({ lines }) => lines).sort((a, b) => a.at.getTime() - b.at.getTime())
+  const sorted = results.flatMap(({ lines }) => lines).sort((a, b) => a.at.getTime() - b.at.getTime())
+  for (const [index, line] of sorted.entries()) {
+    if (index % linesPerTurn === linesPerTurn - 1) await setImmediate()
+    if (stopped.aborted) return
+    yield line
+  }
   const isFiltered = searches || request.sinceMs !== undefined || request.streams !== undefined
   yield* notices(answers, isFiltered ? 'name-nodes' : 'cuts-only')
   if (results.some(({ isCut }) => isCut) || answers.some(({ cut }) => cut === 'full')) yield cutLine()
