@@ -26,6 +26,7 @@ import { TaskDb } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
 import type { TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
+import type { MeteredTask } from './usage/task-meter.js'
 import { pauseOrThrow, within } from './waits.js'
 import { type Reserved, Worker } from './worker.js'
 
@@ -163,6 +164,10 @@ export class Agent implements AsyncDisposable {
   /** The observed state of every task on this node. */
   tasks(): readonly TaskReport[] {
     return this.#worker.reports()
+  }
+
+  runners(): Iterable<MeteredTask> {
+    return this.#worker.runners()
   }
 
   /** The resources reserved by this node's unfinished tasks. */

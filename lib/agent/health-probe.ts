@@ -58,7 +58,7 @@ async function probeCommand(
   return `the ${kind} command exited with code ${code}${text === '' ? '' : ` (${text})`}`
 }
 
-function addressOf(given: number | string | undefined, { unit, spec }: ProbeTarget): Address {
+export function addressOf(given: number | string | undefined, { unit, spec }: ProbeTarget): Address {
   const listed = spec.ports?.find(({ name, protocol }) => protocol === 'tcp' && (given === undefined || name === given))
   const port = typeof given === 'number' ? given : listed?.target
   if (port === undefined) throw new Error('the task has no port to probe')

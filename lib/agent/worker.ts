@@ -142,6 +142,10 @@ export class Worker {
     return this.#fenced.size > 0
   }
 
+  runners(): Iterable<TaskRunner> {
+    return this.#runners.values()
+  }
+
   runner(id: string): TaskRunner | undefined {
     return this.#runners.get(id)
   }

@@ -29,6 +29,7 @@ import { addSecurityCommands } from './commands/security.js'
 import { addServiceCommands } from './commands/service.js'
 import { addStackCommands } from './commands/stack.js'
 import { addTaskCommands } from './commands/task.js'
+import { addTopCommand } from './commands/top.js'
 import { addUpCommand } from './commands/up.js'
 import { addVolumeCommands } from './commands/volume.js'
 import type { CliWorld } from './world.js'
@@ -51,6 +52,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addJobCommands(program, act)
   addStackCommands(program, act)
   addTaskCommands(program, act)
+  addTopCommand(program, act)
   addHistoryCommands(program, act)
   addDashboardCommand(program, act)
   addKvCommands(program, act)

@@ -92,7 +92,7 @@ export interface Tasks {
    * const exitCode = await cluster.tasks.exec('web.1', ['nginx', '-t'], { onOutput: (stream, data) => process[stream].write(data) })
    */
   exec(ref: string, command: readonly string[], o?: TaskExecOptions): Promise<number>
-  /** Measures a running container, which takes up to two seconds. @throws ERR_SKEIN_PRECONDITION */
+  /** Measures a running container or process, which takes up to two seconds. @throws ERR_SKEIN_PRECONDITION */
   stats(ref: string, o?: Pick<Call, 'signal'>): Promise<UnitStats>
   /** Yields the output of one task. */
   logs(ref: string, o?: LogSearchOptions): AsyncIterable<LogLine>

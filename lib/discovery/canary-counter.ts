@@ -1,26 +1,8 @@
 import type { CanaryReport } from '../model/canary.js'
 import type { Catalog } from './catalog.js'
+import { type Outcome, verdictOf } from './request-outcome.js'
 
 type Counts = Pick<CanaryReport, 'period'> & Record<'canary' | 'old', { requests: number; errors: number }>
-
-/** How a request has ended. */
-interface Outcome {
-  /** 499 if the client left before the response began. */
-  readonly status: number
-  /** The task has failed after the head of its response. */
-  readonly isBrokenOff?: boolean
-  readonly grpcStatus?: number | undefined
-  readonly durationMs?: number
-}
-
-/** The statuses of gRPC that stand for a 5xx answer: unknown, deadline exceeded, unimplemented, internal, unavailable, data loss. */
-const grpcErrors: ReadonlySet<number | undefined> = new Set([2, 4, 12, 13, 14, 15])
-
-/**
- * A client that leaves sooner has changed its mind. One that waited this long has given up on the task. Without this rule, a version
- * that hangs would be promoted, because clients give up long before the proxy answers 504.
- */
-const patienceMs = 5_000
 
 /** Counts one proxy's requests by version, for the services that have a canary. The counts only grow, so any leader can ask for them. */
 export class CanaryCounter {
@@ -40,8 +22,9 @@ export class CanaryCounter {
   }
 
   /** Counts a request that has ended. @param task The task that was chosen for it. */
-  answered(task: string, { status, isBrokenOff, grpcStatus, durationMs = 0 }: Outcome): void {
-    if (status === 499 && durationMs < patienceMs) return
+  answered(task: string, outcome: Outcome): void {
+    const verdict = verdictOf(outcome)
+    if (verdict === 'abandoned') return
     const entry = this.#catalog.task(task)
     const period = entry && this.#catalog.service(entry.service)?.canary?.period
     if (entry === undefined || period === undefined || entry.canary === 'abandoned') return
@@ -53,7 +36,7 @@ export class CanaryCounter {
     this.#counts.set(entry.service, counts)
     const count = counts[entry.canary === undefined ? 'old' : 'canary']
     count.requests++
-    if (status >= 499 || isBrokenOff || grpcErrors.has(grpcStatus)) count.errors++
+    if (verdict === 'failed') count.errors++
   }
 
   /**

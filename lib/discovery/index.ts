@@ -11,3 +11,4 @@ export { byServiceAndSlot, differences, endpointKey, endpointsOf, type HeldRow }
 export { findPort, type PortRef, portRefOf } from './port-ref.js'
 export { namesOn, portByName, portByNumber } from './service-names.js'
 export { stackOf, variablesFor } from './service-variables.js'
+export { type OpenTraffic, TrafficCounter } from './traffic-counter.js'

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Endpoint } from '../contract/networks.js'
+import { autoscaleDefaults } from '../model/autoscale.js'
 import type { CatalogService, CatalogTask, CatalogUpdate } from '../model/catalog.js'
 import { isContainer } from '../model/driver-abilities.js'
 import { isFailing, isUnready } from '../model/health.js'
@@ -125,6 +126,7 @@ function serviceEntryOf(view: View, id: string): CatalogService | undefined {
     ...(aliases && { aliases }),
     networks,
     ports,
+    ...(service && gaugeEntryOf(service)),
     ...(drainMs !== undefined && { drainMs }),
     ...(service && canaryEntryOf(service)),
   }
@@ -133,6 +135,12 @@ function serviceEntryOf(view: View, id: string): CatalogService | undefined {
 function namesOf({ name, labels }: ResolvedServiceSpec): Pick<CatalogService, 'name' | 'stack'> {
   const stack = labels[stackLabel]
   return { name, ...(stack !== undefined && name.startsWith(`${stack}_`) && { stack }) }
+}
+
+function gaugeEntryOf({ spec }: Service): Pick<CatalogService, 'gauge'> {
+  if (spec.autoscale?.metric === undefined) return {}
+  const { name, path = autoscaleDefaults.metricPath, port } = spec.autoscale.metric
+  return { gauge: { name, path, ...(port !== undefined && { port }) } }
 }
 
 function httpOf(view: View, id: string, open: OpenSecret): Pick<CatalogService, 'routes' | 'certificates' | 'users'> {

@@ -110,6 +110,11 @@ export interface Unit {
   exec?(command: readonly string[], options: ExecOptions): Promise<number>
   /** Measures what the running task uses. */
   stats?(signal: AbortSignal): Promise<UnitStats>
+  /**
+   * Reads the running task's counters, for `cluster.usage` and autoscaling. It is called every two seconds, so it must be cheap. No
+   * call begins before the previous one has ended.
+   */
+  usage?(): Promise<UnitUsage | undefined>
   /** True if the driver has paused the task during the last `ms`. A probe that failed in that time is not counted. */
   wasPausedWithin?(ms: number): boolean
   /** The health check that the task's image declares. The agent runs it. */
@@ -147,11 +152,20 @@ export interface UnitStats {
   readonly memoryLimitBytes: number
   /** The number of processes and threads. */
   readonly pids: number
-  /** Network and disk traffic since the task started. */
-  readonly receivedBytes: number
-  readonly sentBytes: number
-  readonly readBytes: number
-  readonly writtenBytes: number
+  /** Network traffic since the task started. Absent for a process. */
+  readonly receivedBytes?: number
+  readonly sentBytes?: number
+  /** Disk traffic since the task started. Absent for a process if the kernel does not count it. */
+  readonly readBytes?: number
+  readonly writtenBytes?: number
+}
+
+/** A figure that the driver cannot measure is left out. */
+export interface UnitUsage {
+  /** The processor time that the task has used so far. */
+  readonly cpuSeconds?: number
+  /** The memory that the task uses now. */
+  readonly memoryBytes?: number
 }
 
 /** The log of a task that an earlier agent ran. */

@@ -20,6 +20,7 @@ export type {
   UnitEnd,
   UnitLogLine,
   UnitStats,
+  UnitUsage,
 } from './driver.js'
 export { type InlineContext, type InlineDriverOptions, type InlineFunction, inlineDriver } from './inline/inline-driver.js'
 export { type ProcessDriverOptions, processDriver } from './process/process-driver.js'

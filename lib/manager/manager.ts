@@ -55,6 +55,7 @@ import { Mesh } from './replica/mesh.js'
 import type { RaftLinks } from './replica/raft-links.js'
 import { openReplica, type Replica } from './replica/replica.js'
 import { secretOpener } from './replica/secret-opener.js'
+import { Restarts } from './usage/restarts.js'
 import { UsageWatch } from './usage/usage-watch.js'
 
 /** How many election timeouts a call waits for a leader. This allows for one or two split votes. */
@@ -75,6 +76,7 @@ export class Manager {
   readonly machines: MachineHub
   readonly keyLinks: KeyLinks
   readonly usage: UsageWatch
+  readonly restarts = new Restarts()
   readonly #o: ManagerOptions
   readonly #leadership: Leadership
   readonly #join: JoinServer
@@ -159,6 +161,7 @@ export class Manager {
       if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#mesh.learn()
     })
     this.#undo.push(
+      this.store.onChange((changes) => this.restarts.apply(this.store.view(), changes)),
       this.store.onChange((changes) => {
         for (const change of changes) if (change.kind === 'node' && change.type === 'removed') this.#dead.delete(change.was.id)
       }),

@@ -21,6 +21,7 @@ export interface CatalogService extends InNamespace {
   readonly ports: readonly ResolvedPort[]
   readonly routes?: readonly ResolvedRoute[]
   readonly drainMs?: number
+  readonly gauge?: GaugeSource
   /** Set while a canary holds the service's rollout back. */
   readonly canary?: {
     /** Absent if canaries are chosen like any other task. */
@@ -38,6 +39,13 @@ export interface CatalogService extends InNamespace {
   readonly guarded?: Pick<CatalogService, 'routes'>
   /** The entry is meant only for nodes of earlier releases. A `Catalog` drops it. */
   readonly isStandIn?: true
+}
+
+/** Where the node of each task reads the gauge of `autoscale.metric`. */
+export interface GaugeSource {
+  readonly name: string
+  readonly path: string
+  readonly port?: number | string
 }
 
 /** Whether every node listens for the service's clients. */

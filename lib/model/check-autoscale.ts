@@ -1,6 +1,8 @@
 /** Validates `autoscale` against the rest of a spec. */
+
 import { type Autoscale, type AutoscaleMetric, hasTarget, needsProxy } from './autoscale.js'
 import { modeName } from './mode.js'
+import { isReachable } from './port.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import { invalid } from './validate.js'
 import { dataOf } from './volume.js'
@@ -52,8 +54,11 @@ function refuseSharedData(resolved: ResolvedServiceSpec): void {
   throw invalid('autoscale', `the replicas would share the volume ${shared.source}, and all write to it; ${remedy}`, undefined)
 }
 
-function refuseUnreadable({ port }: AutoscaleMetric, { ports = [] }: ResolvedServiceSpec): void {
-  if (typeof port === 'number') return
+function refuseUnreadable({ port }: AutoscaleMetric, { ports = [], task }: ResolvedServiceSpec): void {
+  // Nodes learn of a gauge through the catalog, which has only the services that can be reached.
+  if (typeof port === 'number' && isReachable(task)) return
+  if (typeof port === 'number')
+    throw invalid('autoscale.metric.port', 'a process is read only on its ports; declare this one in ports', port)
   if (ports.some(({ protocol, name }) => protocol === 'tcp' && (port === undefined || name === port))) return
   const lack = port === undefined ? 'the service has no TCP port from which to read the gauge' : `no TCP port is named ${port}`
   throw invalid('autoscale.metric.port', `${lack}; declare one in ports, or give its number`, port)

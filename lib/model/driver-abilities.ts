@@ -21,7 +21,7 @@ export const defaultCommandDriver = 'process'
 
 const builtIn: ReadonlyMap<string, Abilities> = new Map([
   [defaultImageDriver, declared([...driverAbilities, 'store'])],
-  [defaultCommandDriver, declared(['exec'])],
+  [defaultCommandDriver, declared(['exec', 'stats'])],
   ['inline', declared([])],
 ])
 const assumed: Abilities = { ...declared(driverAbilities), isAssumed: true }

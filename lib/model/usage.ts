@@ -17,7 +17,7 @@ export interface TaskFigures {
   readonly metricFault?: string
 }
 
-/** What the proxies of one node have passed to a service or a task during the last `trafficWindowMs`. */
+/** What the proxies of one node have passed to a service or a task during the last two seconds. */
 export interface Traffic {
   /** Counted on arrival, so also while they wait for a task. A TCP connection or a UDP session counts as one request. */
   readonly requestsPerSecond: number
@@ -32,8 +32,13 @@ export interface Traffic {
   readonly latencies: readonly number[]
 }
 
-/** A longer window delays the autoscaler's reaction. A shorter one makes the rate of a small service jump. */
-export const trafficWindowMs = 2_000
+/** What all proxies of a node pass on. */
+export interface NodeTraffic {
+  /** By the id of a service or a task. */
+  readonly byId: ReadonlyMap<string, Traffic>
+  /** A proxy has stopped reporting. */
+  readonly isBlind: boolean
+}
 
 export const noTraffic: Traffic = {
   requestsPerSecond: 0,

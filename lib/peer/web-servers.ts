@@ -6,11 +6,11 @@ import type { Manager } from '../manager/index.js'
 import { allNamespaces } from '../model/namespace.js'
 import type { DashboardServer } from '../web/dashboard/server.js'
 import type { HttpServer } from '../web/http-server.js'
+import type { MetricValues } from '../web/monitoring/prometheus.js'
 import type { ResolvedPeerOptions } from './options.js'
 import type { Part } from './parts.js'
-import { clusterMetrics } from './status/cluster-metrics.js'
 import { whyNotReady } from './status/readiness.js'
-import type { Dashboard, Metrics, Peer } from './types.js'
+import type { Dashboard, Peer } from './types.js'
 
 interface WebWorld {
   readonly peer: Peer & { readonly failure: unknown }
@@ -95,19 +95,12 @@ export class WebServers {
     return [this.#hasStarted ? 'the node has no routes, and no session with a leader' : 'the peer is starting']
   }
 
-  async #metrics(): Promise<Metrics> {
-    const { peer, manager } = this.#world
+  async #metrics(): Promise<MetricValues> {
+    const { peer, manager, clock } = this.#world
+    const { leaderMetrics } = await import('./status/cluster-metrics.js')
+    const own = peer.leading ? manager() : undefined
     // A leader that loses its quorum must still report its own metrics.
-    const services = peer.leading
-      ? await peer
-          .namespace(allNamespaces)
-          .services.list({}, { deadlineMs: 2_000 })
-          .catch(() => undefined)
-      : undefined
-    const view = manager()?.store.view()
-    return {
-      ...peer.metrics(),
-      ...(services && view && clusterMetrics(view, services.items, manager()?.routeCertificates() ?? [])),
-    }
+    const ofCluster = own && (await leaderMetrics(peer.namespace(allNamespaces), own, clock).catch(() => undefined))
+    return { ...peer.metrics(), ...ofCluster }
   }
 }

@@ -31,7 +31,7 @@ export function addTaskAccessCommands(task: Command, act: Act): void {
     .option('-T, --no-tty', 'give it none')
     .action(act(exec))
   addSharedOptions(task.command('stats [task...]'))
-    .description('processor, memory, network and disk use of containers; takes tasks or services (default: all)')
+    .description('processor, memory, network and disk use of containers and processes; takes tasks or services (default: all)')
     .action(act(stats))
 }
 
@@ -66,9 +66,13 @@ const columns: readonly Column<Row>[] = [
   { head: 'CPU', text: ({ cpus }) => `${(cpus * 100).toFixed(1)}%` },
   { head: 'MEMORY', text: (row) => `${memory(row.memoryBytes)} / ${memory(row.memoryLimitBytes)}` },
   { head: 'PIDS', text: ({ pids }) => String(pids) },
-  { head: 'NET IN / OUT', text: (row) => `${memory(row.receivedBytes)} / ${memory(row.sentBytes)}` },
-  { head: 'DISK READ / WRITTEN', text: (row) => `${memory(row.readBytes)} / ${memory(row.writtenBytes)}` },
+  { head: 'NET IN / OUT', text: (row) => pair(row.receivedBytes, row.sentBytes) },
+  { head: 'DISK READ / WRITTEN', text: (row) => pair(row.readBytes, row.writtenBytes) },
 ]
+
+function pair(a: number | undefined, b: number | undefined): string {
+  return a === undefined || b === undefined ? '-' : `${memory(a)} / ${memory(b)}`
+}
 
 async function stats(session: Session, refs: readonly string[]): Promise<ExitCode> {
   const { tasks, services } = await session.cluster()
@@ -85,7 +89,7 @@ async function stats(session: Session, refs: readonly string[]): Promise<ExitCod
     try {
       return [{ id, name, nodeName, ...(await inTurn(() => tasks.stats(id, { signal: session.signal }))) }]
     } catch (error) {
-      // A list of everything leaves out processes, and tasks that have just ended.
+      // A list of everything leaves out tasks that cannot be measured, and tasks that have just ended.
       if (refs.length === 0 && isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what !== 'stats') return []
       if (chosen.length === 1 || session.signal.aborted) throw error
       session.output.say(`✖ ${name}: ${printable(messageOf(error))}`)

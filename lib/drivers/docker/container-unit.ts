@@ -8,9 +8,10 @@ import type { Logger } from '../../base/logger.js'
 import type { HealthCheck } from '../../model/health.js'
 import { containerWaitMs } from '../../model/outliving.js'
 import { engineLostMessage } from '../../model/task.js'
-import type { Assigned, ExecOptions, LogOptions, Unit, UnitEnd, UnitLogLine, UnitStats } from '../driver.js'
+import type { Assigned, ExecOptions, LogOptions, Unit, UnitEnd, UnitLogLine, UnitStats, UnitUsage } from '../driver.js'
 import type { LogShelf } from '../log-shelf.js'
 import { ContainerLog } from './container-log.js'
+import { containerUsage } from './container-usage.js'
 import { type Engine, ignoring } from './engine.js'
 import { execIn } from './exec.js'
 import { endedWithHost } from './host-end.js'
@@ -59,6 +60,7 @@ export class ContainerUnit implements Unit {
   #isSignalled = false
   #hasExited = false
   #forcedAfterMs: number | undefined
+  #usage: Unit['usage']
 
   constructor(parts: ContainerParts) {
     this.imageHealth = parts.imageHealth
@@ -142,6 +144,13 @@ export class ContainerUnit implements Unit {
 
   async stats(signal: AbortSignal): Promise<UnitStats> {
     return statsOf(await this.#parts.engine.read<EngineStats>(`${this.#path}/stats`, { query: { stream: false }, signal }))
+  }
+
+  async usage(): Promise<UnitUsage | undefined> {
+    const { engine, id } = this.#parts
+    if (this.pid === undefined) return undefined
+    this.#usage ??= containerUsage(engine, { id, pid: this.pid }, () => this.#hasExited || engine.isClosed)
+    return await this.#usage()
   }
 
   async #start(signal: AbortSignal): Promise<void> {

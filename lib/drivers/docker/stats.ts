@@ -1,5 +1,6 @@
 /** Converts the engine's statistics. Pure. Source: Docker Engine API, ContainerStats. */
-import type { UnitStats } from '../driver.js'
+import { known } from '../../model/usage.js'
+import type { UnitStats, UnitUsage } from '../driver.js'
 
 interface CpuSample {
   readonly cpu_usage?: { readonly total_usage?: number }
@@ -44,4 +45,10 @@ export function statsOf(raw: EngineStats): UnitStats {
     readBytes: diskBytes('read'),
     writtenBytes: diskBytes('write'),
   }
+}
+
+export function usageOf(raw: EngineStats): UnitUsage {
+  // The engine reports zeros for what the kernel does not count. A container that runs has used some of both.
+  const [nanos, bytes] = [raw.cpu_stats?.cpu_usage?.total_usage, raw.memory_stats?.usage]
+  return known({ cpuSeconds: nanos ? nanos / 1e9 : undefined, memoryBytes: bytes ? statsOf(raw).memoryBytes : undefined })
 }

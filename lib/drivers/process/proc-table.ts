@@ -14,8 +14,14 @@ export interface MarkedProcess {
   readonly task: string | undefined
 }
 
-interface ProcessStat {
+export interface ProcessStat {
   readonly state: string
+  readonly parent: number
+  readonly session: number
+  /** Includes the children that the process has waited for. */
+  readonly cpuTicks: number
+  readonly threads: number
+  readonly residentPages: number
   readonly group: number
   /** The start time in clock ticks since boot. Pids are reused, but a pid and a start time identify one process. */
   readonly startedAt: string
@@ -144,10 +150,21 @@ function readEnvironment(pid: number): Promise<string> {
 }
 
 /** `pid (name) state parent group …`: the name may hold anything, so read from its last bracket. Field numbers: proc(5). */
-function parseStat(text: string): ProcessStat | undefined {
+export function parseStat(text: string): ProcessStat | undefined {
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   const [state, , group] = fields
   const startedAt = fields[22 - 3]
   if (state === undefined || group === undefined || startedAt === undefined) return undefined
-  return { state, group: Number(group), startedAt, exitStatus: Number(fields[52 - 3]) || 0 }
+  const field = (number: number): number => Number(fields[number - 3]) || 0
+  return {
+    state,
+    parent: field(4),
+    group: Number(group),
+    session: field(6),
+    cpuTicks: field(14) + field(15) + field(16) + field(17),
+    threads: field(20),
+    startedAt,
+    residentPages: field(24),
+    exitStatus: field(52),
+  }
 }

@@ -14,6 +14,7 @@ import { Guardian, markVariable } from './guardian.js'
 import { processesHere } from './life-sign.js'
 import { OutputPipes, openPipes, type PipePaths } from './output-pipes.js'
 import { findMarked, isRunning, startTimeOf } from './proc-table.js'
+import { ProcessTrees } from './process-trees.js'
 import { ProcessUnit, settleMs } from './process-unit.js'
 import { forsaken, type Layout, removeOwnFiles, removeSharedFiles, TaskFiles } from './task-files.js'
 
@@ -86,10 +87,11 @@ const endPollMs = 5
 
 class ProcessDriver implements RuntimeDriver {
   readonly name = 'process'
-  readonly abilities = ['exec'] as const
+  readonly abilities = ['exec', 'stats'] as const
   readonly #dir: string | undefined
   readonly #logs: LogShelf
   readonly #mark = randomUUID()
+  readonly #trees = new ProcessTrees()
   readonly #files: TaskFiles
   readonly #guardian: Guardian
   readonly #pipes: OutputPipes
@@ -132,6 +134,7 @@ class ProcessDriver implements RuntimeDriver {
       for (const data of secrets.values()) data.fill(0)
     }
     return new ProcessUnit(command, { ...command.env, ...this.#dirsOf(task), [markVariable]: this.#mark }, log, {
+      trees: this.#trees,
       preparePipes: async () => {
         this.#files.claim()
         pipes = await this.#pipes.reserve()

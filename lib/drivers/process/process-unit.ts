@@ -4,18 +4,20 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import type { ExecOptions, LogOptions, RecordSink, Unit, UnitEnd, UnitLogLine } from '../driver.js'
+import type { ExecOptions, LogOptions, RecordSink, Unit, UnitEnd, UnitLogLine, UnitStats, UnitUsage } from '../driver.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { LogBook } from '../log-book.js'
 import type { ReadyCommand } from './command.js'
 import { execBeside, execRefusal } from './exec.js'
 import { markVariable } from './guardian.js'
 import { GroupWatch } from './proc-table.js'
+import type { ProcessTrees } from './process-trees.js'
 import { explained } from './spawn-failure.js'
 import { type Exit, signalName, startProcess, type TaskProcess, type TaskStart } from './task-process.js'
 
 /** The callbacks from a unit to its driver. */
 export interface UnitHost {
+  readonly trees: ProcessTrees
   /** Reserves pipes for stdout and stderr. Called before the last check that the task is still wanted. */
   preparePipes(): Promise<void>
   openPipes(): TaskStart['pipes']
@@ -97,6 +99,7 @@ export class ProcessUnit implements Unit {
   /** Records the group, and delivers a stop that was requested before the group id was known. */
   #spawned(group: number): void {
     this.#group = group
+    this.#host.trees.add(group)
     this.#host.spawned(group)
     if (this.#stop !== undefined) this.#signal(this.#forced ? 'SIGKILL' : this.#command.stopSignal)
   }
@@ -136,6 +139,14 @@ export class ProcessUnit implements Unit {
   async exec(command: readonly string[], options: ExecOptions): Promise<number> {
     if (this.#state !== 'started' || this.#hasExited) throw execRefusal('the task does not run')
     return await execBeside({ cwd: this.#command.workingDir, env: this.#env }, command, options)
+  }
+
+  stats(signal: AbortSignal): Promise<UnitStats> {
+    return this.#host.trees.stats(this.#group ?? 0, signal)
+  }
+
+  async usage(): Promise<UnitUsage | undefined> {
+    return this.#host.trees.usage(this.#group ?? 0)
   }
 
   /** A second call may only shorten the grace. */
@@ -180,6 +191,7 @@ export class ProcessUnit implements Unit {
     this.#exited.resolve()
     await this.#emptyGroup(group)
     this.#isGroupEmpty = true
+    this.#host.trees.delete(group)
     clearTimeout(this.#stop?.timer)
     try {
       await this.#host.ended(group)

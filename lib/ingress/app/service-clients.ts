@@ -24,6 +24,7 @@ export interface ClientsWorld {
   listed(service: string): readonly Endpoint[]
   silentNodes(): ReadonlySet<string>
   openGateway(): Promise<Gateway>
+  countRequests(byTask: ReadonlyMap<string, number>): void
   /** Resolves with a port of 127.0.0.1 once it is open. */
   openAddress(address: Omit<LocalAddress, 'localPort'>): Promise<number>
 }

@@ -11,6 +11,8 @@ export interface PoolWorld {
   readonly balancer: Balancer
   readonly clock: Clock
   openGateway(): Promise<Gateway>
+  /** Reports the requests on kept connections, which the proxy cannot tell apart. */
+  countRequests(byTask: ReadonlyMap<string, number>): void
 }
 
 interface Connection {
@@ -28,6 +30,8 @@ const idleMs = 1_500
 const avoidMs = 1_000
 /** After this time the next address is tried. It allows for one lost SYN. */
 const attemptMs = 1_500
+/** Requests are reported to the proxy in batches of this time. */
+const countMs = 100
 
 export class ServicePool {
   readonly #world: PoolWorld
@@ -35,6 +39,7 @@ export class ServicePool {
   readonly #idle = new Map<string, Set<Connection>>()
   /** For each connection that is being opened, the tasks that have left meanwhile. */
   readonly #opening = new Set<Set<string>>()
+  #uncounted = new Map<string, number>()
   #isStopping = false
 
   constructor(world: PoolWorld) {
@@ -47,6 +52,7 @@ export class ServicePool {
     const preferred = balancer.pick(to, clock.now())?.id
     const idle = [...(this.#idle.get(keyOf(preferred, to)) ?? [])].findLast(({ socket }) => socket.writable)
     const connection = idle ?? (await this.#connect(to, preferred))
+    if (idle !== undefined) this.#count(idle.task)
     this.#unlist(connection)
     this.#setBusy(connection, 'busy')
     return connection.socket.setTimeout(0).ref()
@@ -63,6 +69,15 @@ export class ServicePool {
   stop(): void {
     this.#isStopping = true
     for (const connection of this.#open) retire(connection)
+  }
+
+  #count(task: string): void {
+    if (this.#uncounted.size === 0)
+      this.#world.clock.after(countMs, () => {
+        if (!this.#isStopping) this.#world.countRequests(this.#uncounted)
+        this.#uncounted = new Map()
+      })
+    this.#uncounted.set(task, (this.#uncounted.get(task) ?? 0) + 1)
   }
 
   async #connect(to: Destination, preferred: string | undefined): Promise<Connection> {

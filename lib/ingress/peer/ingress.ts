@@ -25,6 +25,7 @@ import { buildOf, type StartedProxy, startProxy } from '../start-proxy.js'
 import { type Ticket, Tickets } from '../tickets.js'
 import { AccessLogs } from './access-logs.js'
 import { type NamesWorld, NodeNames } from './node-names.js'
+import { ProxyTraffic } from './proxy-traffic.js'
 import { takeOver } from './take-over.js'
 import { portInUse, TaskPorts } from './task-ports.js'
 import { watchProxy } from './watchdog.js'
@@ -67,6 +68,7 @@ const takeOverMs = 40_000
 export class Ingress implements TaskTraffic {
   readonly catalog = new Catalog()
   readonly names: NodeNames
+  readonly traffic = new ProxyTraffic((pid) => [...this.#started].some((proxy) => (proxy.pid ?? process.pid) === pid))
   readonly #world: IngressWorld
   readonly #ports: TaskPorts
   readonly #tickets: Tickets
@@ -405,6 +407,7 @@ export class Ingress implements TaskTraffic {
       warn: (fields, message) => this.#world.options.logger.warn(fields, message),
       taskLeft: (task) => this.names.clients.pool.leave(task),
       storeAccessRecords: (records) => this.#accessLogs.append(records),
+      reportTraffic: (pid, byId) => this.traffic.take(pid, byId, this.#world.clock.now()),
       report: (metrics) => {
         if (isCurrent()) this.#metrics = metrics // a retired proxy may still be finishing its connections
       },

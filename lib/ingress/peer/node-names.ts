@@ -9,7 +9,7 @@ import type { Call } from '../channel.js'
 import type { NodeProxy, ProxyState } from '../proxy/node-proxy.js'
 import { type AddressesWorld, LocalAddresses } from './local-addresses.js'
 
-export interface NamesWorld extends AddressesWorld, Omit<ClientsWorld, 'openGateway' | 'openAddress'> {
+export interface NamesWorld extends AddressesWorld, Omit<ClientsWorld, 'openGateway' | 'openAddress' | 'countRequests'> {
   /** Calls the proxy, and starts it if none runs. */
   readonly call: Call<NodeProxy>
   /** Resolves with undefined if the call fails or takes too long. */
@@ -36,6 +36,7 @@ export class NodeNames implements TaskNames {
     this.clients = new ServiceClients({
       ...world,
       openGateway: () => world.call('openGateway'),
+      countRequests: (byTask) => void world.call('countRequests', byTask).catch(() => undefined), // the peer stops
       openAddress: async (address) => {
         const port = await this.#addresses.take('app', address)
         await world.call('setAddresses', this.#addresses.all())

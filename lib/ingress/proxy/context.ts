@@ -28,6 +28,8 @@ export interface ProxyContext {
 export interface Passage extends TaskConnection {
   /** As it was at the start, because the service may be removed meanwhile. */
   readonly service: CatalogService | undefined
+  /** It comes through a tunnel, and the node at the other end counts it as traffic. */
+  readonly isTunnelled?: true
   /** Set once the task has answered with an upgrade or an event stream. */
   stream?: { readonly task: string; close(): void } | undefined
 }

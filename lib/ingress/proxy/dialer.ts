@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
-import { type Balancer, CanaryCounter, type Catalog } from '../../discovery/index.js'
+import { type Balancer, CanaryCounter, type Catalog, TrafficCounter } from '../../discovery/index.js'
 import type { CatalogTask } from '../../model/catalog.js'
 import { holdMsMax } from '../../model/http-route.js'
 import type { Destination } from '../destination.js'
@@ -44,6 +44,7 @@ const pauseMs = { first: 10, most: 200 }
 
 export class Dialer {
   readonly holds = new Holds()
+  readonly traffic = new TrafficCounter(performance.now())
   readonly canaries: CanaryCounter
   readonly #world: DialerWorld
   readonly #observers = new Set<(task: string) => void>()
@@ -63,6 +64,7 @@ export class Dialer {
    */
   async dial(to: Destination, client?: { readonly destroyed: boolean }): Promise<Connected> {
     const { catalog, counters } = this.#world
+    this.traffic.arrived(to.service)
     if (this.holds.has(to.service)) {
       counters.add('held')
       await this.holds.wait(to.service, holdMsMax)
@@ -81,7 +83,9 @@ export class Dialer {
         continue
       }
       try {
-        return { task: task.id, stream: to.reuse?.(task.id) ?? (await this.#openCounted(task, to)) }
+        const stream = to.reuse?.(task.id) ?? (await this.#openCounted(task, to))
+        this.traffic.arrived(task.id)
+        return { task: task.id, stream }
       } catch (error) {
         const isFirst = why === noneReady
         why = messageOf(error)
@@ -90,6 +94,8 @@ export class Dialer {
         counters.add('retries')
       }
     }
+    // The end of a routed request is counted with its status.
+    if (to.carries !== 'http' && client?.destroyed !== true) this.traffic.failed(to.service)
     counters.add('unserved')
     throw new Error(why)
   }

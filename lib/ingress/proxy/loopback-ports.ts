@@ -107,6 +107,7 @@ export class LoopbackPorts implements ProxyPart {
     if (dialer.holds.has(to.service)) return await dialer.dial(to, client)
     const task = balancer.isOffered(preferred) && !balancer.isAvoided(preferred, performance.now()) && catalog.task(preferred)
     const stream = task && (await dialer.open(task, to).catch(() => counters.add('retries')))
+    if (stream) for (const id of [to.service, preferred]) dialer.traffic.arrived(id)
     return stream ? { task: preferred, stream } : await dialer.dial(to, client)
   }
 }

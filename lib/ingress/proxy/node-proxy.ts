@@ -8,6 +8,7 @@ import type { NamedContainer } from '../../drivers/container-names.js'
 import { addressMatcher } from '../../model/address-ranges.js'
 import { type CatalogTask, type CatalogUpdate, isPublic } from '../../model/catalog.js'
 import type { HttpPorts } from '../../model/http-route.js'
+import type { Traffic } from '../../model/usage.js'
 import type { Call } from '../channel.js'
 import type { LocalAddress } from '../destination.js'
 import type { Gateway } from '../gateway-protocol.js'
@@ -34,6 +35,7 @@ import { type Obstacle, PublishedPorts } from './published-ports.js'
 import { whyNotServing } from './serving.js'
 import { Sockets } from './sockets.js'
 import { ignore, spliceOnConnect } from './splice.js'
+import { TrafficReports } from './traffic-reports.js'
 import type { Notice, TunnelUser } from './tunnel/tunnel.js'
 import { Tunnels } from './tunnel/tunnels.js'
 
@@ -53,6 +55,8 @@ export interface PeerCalls {
   /** The app must send this task no more requests. */
   taskLeft(task: string): void
   report(metrics: ProxyMetrics): void
+  /** By the id of a service or a task. */
+  reportTraffic(pid: number, byId: ReadonlyMap<string, Traffic>): void
   storeAccessRecords(records: AccessRecords): Promise<void>
 }
 
@@ -83,6 +87,7 @@ export class NodeProxy {
   readonly #loopback: LoopbackPorts
   readonly #parts: readonly ProxyPart[]
   readonly #drains: Drains
+  readonly #traffic: TrafficReports
   /** The tasks whose peers are away, by id. */
   readonly #away = new Map<string, CatalogTask>()
   readonly #ticker = setInterval(() => this.#tick(), 1_000)
@@ -120,6 +125,7 @@ export class NodeProxy {
       listeners: new Listeners({ cluster, nodeName: name, counters, sockets, warn }),
       publishAddress: () => this.#otherNodes?.publishAddress,
     }
+    this.#traffic = new TrafficReports(this.#context, (byId) => peer('reportTraffic', process.pid, byId))
     this.#published = new PublishedPorts(this.#context)
     this.#virtual = new VirtualNetworks(
       this.#context,
@@ -217,6 +223,11 @@ export class NodeProxy {
     const answer = await answerLeader(this.#context, this.#http, request)
     if (request.type === 'hold') await this.#virtual.settle() // a direct connection would pass the hold
     return answer
+  }
+
+  /** @param byTask The requests that the app has sent over connections that it had kept. */
+  countRequests(byTask: ReadonlyMap<string, number>): void {
+    this.#traffic.countRequests(byTask)
   }
 
   dismiss(nodes: readonly string[]): void {
@@ -390,7 +401,7 @@ export class NodeProxy {
       // A connection from an older node may carry an open request, which must keep its time.
       serve: ({ task, port, isLastResort, carries = 'http' }, stream, accept) => {
         const service = catalog.service(local.all.get(task)?.service ?? '')
-        if (port.protocol === 'tcp') passages.add(stream, { socket: stream, carries, service })
+        if (port.protocol === 'tcp') passages.add(stream, { socket: stream, carries, service, isTunnelled: true })
         try {
           if (local.all.get(task)?.isUnhealthy === true && !isLastResort) throw new Error(`task ${task} is unhealthy`)
           spliceOnConnect(stream, local.connect(task, port, carries), accept)
@@ -406,6 +417,7 @@ export class NodeProxy {
 
   #tick(): void {
     this.#tunnels.tick()
+    this.#traffic.tick()
     for (const [id, task] of this.#context.local.all) if (task.isUnhealthy === true) this.#announce(id, 'unhealthy')
     const metrics = this.#metrics()
     if (!isDeepStrictEqual(metrics, this.#reported)) this.#peer('report', metrics).catch(ignore)

@@ -27,6 +27,8 @@ type UsageHandlers = Handlers<keyof typeof usageVerbs>
 /** A node that takes longer is named as unreported. */
 const answerMs = 2_000
 const nodesAtOnce = 128
+/** The answer travels in one message. */
+const tasksMax = 10_000
 
 export function usageHandlers(world: World): UsageHandlers {
   return {
@@ -91,6 +93,10 @@ async function tasksOf(world: World, filter: { service?: string; node?: string }
   const tasks = [...among].filter(
     (task) => (task.observed === 'running' || task.observed === 'starting') && (node === undefined || task.node === node),
   )
+  if (tasks.length > tasksMax) {
+    const words = `usage.tasks: ${tasks.length} tasks are more than ${tasksMax}; name a service or a node`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'service' })
+  }
   const unreported = world.usage.unreported().map(({ id }) => id)
   const items = tasks.map((task) => {
     const record = view.service(task.service)

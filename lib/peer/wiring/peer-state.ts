@@ -1,4 +1,5 @@
 import type { Agent } from '../../agent/index.js'
+import type { NodeMeter } from '../../agent/usage/node-meter.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
@@ -59,6 +60,7 @@ export class PeerState {
   roles: RoleChange | undefined
   ingress: Ingress | undefined
   agent: Agent | undefined
+  meter: NodeMeter | undefined
   gossip: PeerGossip | undefined
   finder: SessionFinder | undefined
   datagrams: DatagramLane | undefined

@@ -24,7 +24,7 @@ import { shelfAsker } from '../rpc/shelf-calls.js'
 import { taskAsker } from '../rpc/task-access.js'
 import { SessionFinder } from '../session/session-finder.js'
 import { type PeerState, started } from './peer-state.js'
-import { usageSources } from './usage.js'
+import { startMeter, usageSources } from './usage.js'
 
 export async function startRoles(peer: PeerState, coordinator: Coordinator, events: AppEvents): Promise<void> {
   const [gossip, membership] = [peer.theGossip(), started(peer.membership, 'membership')]
@@ -154,6 +154,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     certificate: () => peer.ownKeys().credentials.certificate,
   })
   gossip.meterLoad(peer.agent, () => health.sample())
+  startMeter(peer, peer.agent)
   // The agent fails if the node was removed or its disk failed. That fails the start, or stops a running peer.
   void peer.agent.ended.then((error) => {
     if (error === undefined) return

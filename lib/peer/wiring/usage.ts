@@ -1,10 +1,28 @@
 /** Connects the measuring of usage to the agent, the proxies, gossip and the manager. */
+import type { Agent } from '../../agent/index.js'
+import { NodeMeter } from '../../agent/usage/node-meter.js'
 import type { UsageSources } from '../../manager/usage/usage-watch.js'
 import { type OwnUsage, usageAsker } from '../rpc/usage-calls.js'
-import type { PeerState } from './peer-state.js'
+import { type PeerState, started } from './peer-state.js'
+
+/** Measures until the peer stops. */
+export function startMeter(peer: PeerState, agent: Agent): void {
+  const { catalog, traffic } = started(peer.ingress, 'ingress')
+  const meter = new NodeMeter({
+    ...peer.theGossip().usage,
+    clock: peer.chores,
+    runners: () => agent.runners(),
+    gaugeOf: (service) => catalog.service(service)?.gauge,
+    traffic: () => traffic.read(peer.clock.now()),
+  })
+  peer.meter = meter
+  traffic.onReport = () => meter.publish()
+  peer.stopping.signal.addEventListener('abort', () => meter.stop(), { once: true })
+  meter.start()
+}
 
 export function ownUsage(peer: PeerState): OwnUsage {
-  return { manager: () => peer.manager, taskUsage: () => [] }
+  return { manager: () => peer.manager, taskUsage: (services) => peer.meter?.tasks(services) ?? [] }
 }
 
 export function usageSources(peer: PeerState): UsageSources {

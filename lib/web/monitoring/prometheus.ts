@@ -1,7 +1,14 @@
 /** Writes metrics in Prometheus's text format, version 0.0.4. */
 
 type Table = Readonly<Record<string, number>>
-export type MetricValues = Readonly<Record<string, number | Table>>
+export type Labels = Readonly<Record<string, string>>
+
+export interface Sample {
+  readonly labels: Labels
+  readonly value: number
+}
+
+export type MetricValues = Readonly<Record<string, number | Table | readonly Sample[]>>
 
 /** The label for the keys of a table, by the start of the metric's name. */
 const labels = [
@@ -28,9 +35,10 @@ export function prometheusText(metrics: MetricValues): string {
     .join('')
 }
 
-function linesOf(name: string, value: number | Table): string[] {
+function linesOf(name: string, value: MetricValues[string]): string[] {
   const type = name.endsWith('_total') ? 'counter' : 'gauge'
   if (typeof value === 'number') return [...heading(name, type), sample(name, value)]
+  if (isSamples(value)) return value.length === 0 ? [] : [...heading(name, type), ...value.map((each) => labelled(name, each))]
   const label = labels.find(([start]) => name.startsWith(start))?.[1]
   const { count, sum, max } = value
   if (label === undefined && count !== undefined && sum !== undefined && max !== undefined)
@@ -50,6 +58,19 @@ function linesOf(name: string, value: number | Table): string[] {
   const [, family, part] = histogram.exec(name) ?? []
   if (family !== undefined) return [...(part === 'bucket' ? heading(family, 'histogram') : []), ...samples]
   return samples.length === 0 ? [] : [...heading(name, type), ...samples]
+}
+
+function isSamples(value: Table | readonly Sample[]): value is readonly Sample[] {
+  return Array.isArray(value)
+}
+
+function labelled(name: string, { labels, value }: Sample): string {
+  return sample(
+    `${name}{${Object.entries(labels)
+      .map(([label, text]) => `${label}="${escaped(text)}"`)
+      .join(',')}}`,
+    value,
+  )
 }
 
 /** A service outside `default` has the key `NAMESPACE/NAME`. */

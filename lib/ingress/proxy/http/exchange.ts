@@ -185,6 +185,7 @@ export class Exchange implements Receiver {
     try {
       const { client, preferredTask: prefer, balance = this.#forwarded.to.balance } = visit
       const source = client.address
+      visit.isDialled = true
       this.#connected = await dialer.dial({ service, port, balance, source, prefer, reuse, carries: 'http' }, carrier)
     } catch (error) {
       return this.#fail(503, messageOf(error))

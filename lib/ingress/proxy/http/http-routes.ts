@@ -177,7 +177,14 @@ export class HttpRoutes implements ProxyPart {
   /** Called once for every request, at its end. */
   readonly #ended = (visit: Visit): void => {
     this.#trace.record(visit)
-    if (visit.task !== undefined) this.#context.dialer.canaries.answered(visit.task, visit)
+    const { canaries, traffic } = this.#context.dialer
+    // A redirect or a guard's refusal is no load on the service. A failure of the route's options is an error of the service.
+    if (visit.service === undefined || (!visit.isDialled && visit.status < 500)) return
+    if (!visit.isDialled) traffic.arrived(visit.service)
+    traffic.ended(visit.service, visit)
+    if (visit.task === undefined) return
+    traffic.ended(visit.task, visit)
+    canaries.answered(visit.task, visit)
   }
 
   /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */

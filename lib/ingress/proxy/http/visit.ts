@@ -72,6 +72,8 @@ export class Visit implements Outcome {
   sentBytes = 0
   /** The status with which a gRPC call has ended. */
   grpcStatus: number | undefined
+  /** The proxy has begun to look for a task. */
+  isDialled = false
   isAnswered = false
   /** The task has failed after the head of its response. */
   isBrokenOff = false

@@ -1,0 +1,123 @@
+/** The series of services, jobs, duties and nodes. docs/reference/metrics.md describes each. Pure. */
+import type { Node } from '../../contract/nodes.js'
+import type { ProblemList } from '../../contract/problems.js'
+import type { Service } from '../../contract/service-state.js'
+import type { ClusterUsage } from '../../contract/usage.js'
+import { type DutyRecord, nameKey } from '../../model/lease.js'
+import type { InNamespace } from '../../model/namespace.js'
+import { settledMs } from '../../model/task.js'
+import type { View } from '../../store/view.js'
+import type { Labels, MetricValues, Sample } from '../../web/monitoring/prometheus.js'
+
+export interface Workloads {
+  readonly view: View
+  readonly wallMs: number
+  readonly services: readonly Service[]
+  readonly nodes: readonly Node[]
+  readonly usage: ClusterUsage
+  readonly problems: ProblemList | undefined
+  restartsOf(service: string): number
+}
+
+type Measures<Item> = Readonly<Record<string, (item: Item) => number | boolean | undefined>>
+
+export function workloadMetrics({ view, wallMs, services, nodes, usage, problems, restartsOf }: Workloads): MetricValues {
+  const duties = [...view.leases.duties()].filter((duty) => !view.leases.isIdle(nameKey(duty)))
+  const ofService = (item: InNamespace & { readonly name: string }): Labels => labelsOf(item, { service: item.name })
+  const ofNode = ({ name }: { readonly name: string }): Labels => ({ node: name })
+  return {
+    ...seriesOf(services, ofService, {
+      skein_service_ready_tasks: ({ ready, running }) => ready ?? running,
+      skein_service_restarts_total: ({ id }) => restartsOf(id),
+      skein_service_rollout_failed: (service) => hasFailedRollout(view, service),
+      skein_service_rollout_start_seconds: ({ rollout }) => secondsOf(rollout?.startedAt),
+      skein_service_scaling_hindered: ({ scaling, spec }) => spec.autoscale && scaling?.obstacle !== undefined,
+      skein_job_running: ({ job }) => job && job.state === 'running',
+      skein_job_failed: ({ job }) => job && hasFailedRun(job),
+      skein_job_last_success_seconds: (service) => service.job && lastSuccessMs(view, service) / 1_000,
+      skein_job_next_run_seconds: ({ job }) => secondsOf(job?.nextRunAt),
+    }),
+    skein_service_rollout_phase: services.flatMap(({ rollout, ...service }) =>
+      rollout === undefined ? [] : { labels: { ...ofService(service), phase: rollout.phase }, value: 1 },
+    ),
+    ...seriesOf(usage.services, ofService, {
+      skein_service_cpu_cores: ({ cpus }) => cpus,
+      skein_service_memory_bytes: ({ memoryBytes }) => memoryBytes,
+      skein_service_open_connections: ({ connections }) => connections,
+      skein_service_requests_in_flight: ({ requestsInFlight }) => requestsInFlight,
+      skein_service_autoscale_metric: ({ metric }) => metric,
+    }),
+    ...seriesOf(duties, (duty) => labelsOf(duty, { duty: duty.name }), {
+      skein_duty_failed_runs: (duty) => failedRuns(duty, wallMs),
+      skein_duty_last_success_seconds: ({ runs }) => (runs.find(({ outcome }) => outcome === 'ok')?.endedMs ?? 0) / 1_000,
+    }),
+    skein_node_info: nodes.map(({ name, role, state, availability }) => ({
+      labels: { node: name, role, state, availability },
+      value: 1,
+    })),
+    ...seriesOf(nodes, ofNode, {
+      skein_node_certificate_end_seconds: ({ load }) => secondsOf(load?.certificateEnds),
+      skein_node_disk_free_bytes: ({ load }) => load?.diskFreeBytes,
+    }),
+    ...seriesOf(usage.nodes, ofNode, {
+      skein_node_cpu_cores: ({ cpus }) => cpus,
+      skein_node_memory_bytes: ({ memoryBytes }) => memoryBytes,
+      skein_node_host_cpu_cores: ({ hostCpus }) => hostCpus,
+      skein_node_host_memory_bytes: ({ hostMemoryBytes }) => hostMemoryBytes,
+      skein_node_capacity_cpu_cores: ({ capacity }) => capacity?.cpus,
+      skein_node_capacity_memory_bytes: ({ capacity }) => capacity?.memoryBytes,
+    }),
+    ...seriesOf(['critical', 'warning'], (severity) => ({ severity }), {
+      skein_problems: (severity) => problems?.items.filter((problem) => problem.severity === severity).length,
+    }),
+  }
+}
+
+/** An item whose measure is undefined has no sample. */
+function seriesOf<Item>(items: readonly Item[], labels: (item: Item) => Labels, measures: Measures<Item>): MetricValues {
+  const samplesOf = (measure: Measures<Item>[string]): readonly Sample[] =>
+    items.flatMap((item) => {
+      const value = measure(item)
+      return value === undefined ? [] : { labels: labels(item), value: Number(value) }
+    })
+  return Object.fromEntries(Object.entries(measures).map(([name, measure]) => [name, samplesOf(measure)]))
+}
+
+function labelsOf({ namespace }: InNamespace, labels: Labels): Labels {
+  return namespace === undefined ? labels : { namespace, ...labels }
+}
+
+function secondsOf(date: Date | undefined): number | undefined {
+  return date && date.getTime() / 1_000
+}
+
+/** A pause or a rollback that a person has asked for is no failure. */
+function hasFailedRollout(view: View, { id, rollout, gate }: Service): boolean {
+  if (gate?.state === 'failed') return true
+  if (rollout?.phase === 'paused') return view.service(id)?.rollout?.isPausedByRequest !== true
+  return rollout?.rollback?.isAutomatic === true && rollout.isDismissed !== true
+}
+
+/** Judges the last run that has come to its own end, so that the next run does not clear a failure until it succeeds. */
+function hasFailedRun({ state, runs = [] }: NonNullable<Service['job']>): boolean {
+  if (state === 'failed' || state === 'succeeded') return state === 'failed'
+  const last = runs.find((run) => run.endedAt !== undefined && run.state !== 'stopped')
+  return last !== undefined && last.state !== 'succeeded'
+}
+
+/** 0 if the job has never succeeded. A one-off job has no record of runs, but its tasks show when it ended. */
+function lastSuccessMs(view: View, { id, job }: Service): number {
+  if (job?.lastSuccessAt !== undefined || job?.state !== 'succeeded') return job?.lastSuccessAt?.getTime() ?? 0
+  let endMs = 0
+  for (const task of view.tasksOfService(id)) if (task.observed === 'complete') endMs = Math.max(endMs, task.observedAtMs)
+  return endMs
+}
+
+/** The failures since the duty last worked. Work that is meant to go on for ever counts as working after a minute. */
+export function failedRuns({ kind, runs }: Pick<DutyRecord, 'kind' | 'runs'>, wallMs: number): number {
+  const worked = runs.findIndex(
+    ({ outcome, startedMs, endedMs = wallMs }) =>
+      outcome === 'ok' || (kind !== 'schedule' && outcome !== 'failed' && endedMs - startedMs >= settledMs),
+  )
+  return runs.slice(0, worked < 0 ? undefined : worked).filter(({ outcome }) => outcome === 'failed').length
+}
