@@ -69,7 +69,7 @@ export type {
   SecretSpec,
   Secrets,
 } from './contract/payloads.js'
-export type { Problem, ProblemList } from './contract/problems.js'
+export type { Problem, ProblemList, Webhook, WebhookSpec, Webhooks } from './contract/problems.js'
 export type { StackChange, StackRelease } from './contract/releases.js'
 export type { ServiceVersion } from './contract/rollouts.js'
 export type { Certificate, Certificates, Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'

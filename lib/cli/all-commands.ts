@@ -32,6 +32,7 @@ import { addTaskCommands } from './commands/task.js'
 import { addTopCommand } from './commands/top.js'
 import { addUpCommand } from './commands/up.js'
 import { addVolumeCommands } from './commands/volume.js'
+import { addWebhookCommands } from './commands/webhook.js'
 import type { CliWorld } from './world.js'
 
 /** In the order of the help text. */
@@ -44,6 +45,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addClusterCommands(program, act)
   addLevelCommands(program, act)
   addDoctorCommand(program, act)
+  addWebhookCommands(program, act)
   addFenceCommand(program, act)
   addNodeCommands(program, act)
   addNamespaceCommands(program, act)

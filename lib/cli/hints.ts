@@ -22,14 +22,6 @@ const options: ReadonlyMap<string, string> = new Map([
   ['--filter', 'add --format json, and choose by a tool for JSON'],
 ])
 
-const namespacedCommand =
-  /(?<!["'\w])skein (?=(?:config|duty|job|kv|network|registry|rollout|secret|service|stack|task|volume) [a-z])/g
-
-/** Makes the commands that a message suggests work as typed, after a command that had `--namespace`. */
-export function withNamespaceFlag(message: string, namespace: string | undefined): string {
-  return namespace === undefined ? message : message.replace(namespacedCommand, `skein --namespace ${namespace} `)
-}
-
 /** A hint to add to a usage error, if there is one. */
 export function hintFor(message: string): string | undefined {
   const [, kind, word = ''] = /unknown (command|option) '([^'=]*)/.exec(message) ?? []

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { visible, visibleJson } from '../base/visible.js'
 import { type InNamespace, namespaceOf } from '../model/namespace.js'
-import { withNamespaceFlag } from './hints.js'
+import { withNamespaceFlag } from '../model/namespace-flag.js'
 import { type Column, type Paint, paintFor, type Tone, table } from './print.js'
 import type { CliWorld } from './world.js'
 

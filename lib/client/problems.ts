@@ -1,16 +1,27 @@
-/** The public `problems`. */
+/** The public `problems` and `webhook`. */
 
 import { isOneOf, messageOf } from '../base/errors.js'
+import { invalidOption } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { Problem } from '../contract/problems.js'
 import type { Calls } from './calls.js'
 
 const silences = ['ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_TIMEOUT'] as const
 
-export function problemsOver({ call, clock, caller }: Calls): Pick<Cluster, 'problems'> {
+export function problemsOver({ call, clock, caller }: Calls): Pick<Cluster, 'problems' | 'webhook'> {
   let silentSince: Date | undefined
   let asOf: Date | undefined
   return {
+    webhook: {
+      async set(spec, o) {
+        if (typeof spec !== 'object' || spec === null)
+          throw invalidOption('url', 'webhook.set: expected { url, secret? }', undefined)
+        return await call('webhook.set', spec, o)
+      },
+      get: async (o) => (await call('webhook.get', {}, o)) ?? undefined,
+      test: async (o) => void (await call('webhook.test', {}, o)),
+      remove: async (o) => void (await call('webhook.remove', {}, o)),
+    },
     async problems(o) {
       const askedAt = new Date(clock.wallMs())
       try {

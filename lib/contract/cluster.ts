@@ -23,7 +23,7 @@ import type { Namespaces } from './namespaces.js'
 import type { Networks } from './networks.js'
 import type { Nodes } from './nodes.js'
 import type { Configs, Secrets } from './payloads.js'
-import type { ProblemList } from './problems.js'
+import type { ProblemList, Webhooks } from './problems.js'
 import type { Certificates, UrlWhy } from './routes.js'
 import type { Services } from './services.js'
 import type { Stacks } from './stacks.js'
@@ -135,6 +135,8 @@ export interface Cluster extends Topics, Coordination {
    * for (const { severity, title, remedy } of items) console.log(`${severity}: ${title}; ${remedy}`)
    */
   problems(o?: Call): Promise<ProblemList>
+  /** The URL that learns when a problem begins and ends. */
+  readonly webhook: Webhooks
   /** The cluster's status as seen by the contacted peer. */
   clusterStatus(o?: Call): Promise<Status>
   /** The join string for the next host. */

@@ -1,7 +1,9 @@
 /** What is wrong in the cluster. See docs/guides/problems.md. */
 
 import * as v from 'valibot'
+import type { Call } from './call.js'
 import { returns, verb } from './define.js'
+import { nothing } from './schemas.js'
 
 /** One cause of trouble. A dead node is one problem, however many tasks it had. */
 export interface Problem {
@@ -40,7 +42,7 @@ export interface Problem {
   readonly service?: string
   /** The id of the node that the problem is about. */
   readonly node?: string
-  /** For a node: the ids of the first 100 services that lack tasks because of it. They have no entries of their own. */
+  /** The ids of the first 100 other services that suffer from this cause. They have no entries of their own for that. */
   readonly affects?: readonly string[]
   /** For a finding that is not measured continuously: when it was last checked. */
   readonly checkedAt?: Date
@@ -59,6 +61,55 @@ export interface ProblemList {
   readonly asOf?: Date
 }
 
+export interface WebhookSpec {
+  /** An `http:` or `https:` URL. A user and password in it are sent as basic authentication. */
+  readonly url: string
+  /** With a secret, the header `x-skein-signature` holds `sha256=` and the HMAC of the body, in hex. */
+  readonly secret?: string
+}
+
+export interface Webhook {
+  /** The URL, with `***` in place of a password. */
+  readonly url: string
+  /** True if it has a secret. The secret cannot be read back. */
+  readonly isSigned: boolean
+  /** When it was last set. */
+  readonly updatedAt: Date
+  /** Why the leader's last message failed. Absent once a message has arrived. */
+  readonly failure?: string
+}
+
+/** Only the cluster's admin may call these. */
+export interface Webhooks {
+  /**
+   * Sets or replaces the cluster's one webhook. A new URL receives the present problems.
+   * @example
+   * await cluster.webhook.set({ url: 'https://chat.example.com/hooks/ops' })
+   * await cluster.webhook.test()
+   */
+  set(spec: WebhookSpec, o?: Call): Promise<Webhook>
+  /** Undefined if none is set. */
+  get(o?: Call): Promise<Webhook | undefined>
+  /**
+   * Has the leader send a test message.
+   * @throws ERR_SKEIN_PRECONDITION with the reason if the receiver does not take it, ERR_SKEIN_NOT_FOUND
+   */
+  test(o?: Call): Promise<void>
+  /**
+   * Removes the webhook. It receives no end of the present problems.
+   * @throws ERR_SKEIN_NOT_FOUND
+   */
+  remove(o?: Call): Promise<void>
+}
+
+/** Whether a manager has a leader, has reported the loss of the quorum, could report it, or has no webhook. @internal */
+export type AlarmState = 'led' | 'raised' | 'ready' | 'none'
+
+const urlWords = 'expected an http: or https: URL of at most 2,048 characters'
+const secretWords = 'expected a text of 1 to 1,024 characters'
+const isWebUrl = (text: string): boolean => text.length <= 2_048 && /^https?:\/\/\S+$/i.test(text) && URL.canParse(text)
+const ofAdmin = { access: 'operators', keyRole: 'clusterAdmin', level: 5 } as const
+
 /** @internal */
 export const problemVerbs = {
   /** The handler asks the leader itself, so that it need not wait for an election that cannot happen. `own`: it asks no one. */
@@ -69,6 +120,29 @@ export const problemVerbs = {
     stale: 'always',
     access: 'everybody',
     keyRole: 'viewer',
+    level: 5,
+  }),
+  'webhook.set': verb({
+    params: v.strictObject({
+      url: v.pipe(v.string(urlWords), v.check(isWebUrl, urlWords)),
+      secret: v.optional(v.pipe(v.string(secretWords), v.minLength(1, secretWords), v.maxLength(1_024, secretWords))),
+    }),
+    result: returns<Webhook>(),
+    effect: 'write',
+    hidden: 'url',
+    ...ofAdmin,
+  }),
+  'webhook.get': verb({ params: nothing, result: returns<Webhook | null>(), effect: 'read', stale: 'refused', ...ofAdmin }),
+  'webhook.test': verb({ params: nothing, result: returns<null>(), effect: 'write', audit: 'always', ...ofAdmin }),
+  'webhook.remove': verb({ params: nothing, result: returns<null>(), effect: 'write', ...ofAdmin }),
+  /** Managers without a leader ask each other, so that only one of them reports it. */
+  'webhook.alarm': verb({
+    params: nothing,
+    result: returns<AlarmState>(),
+    effect: 'read',
+    stale: 'always',
+    access: 'managers',
+    keyRole: 'none',
     level: 5,
   }),
 }

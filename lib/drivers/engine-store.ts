@@ -96,9 +96,12 @@ export interface HostProblem {
   readonly remedy: string
 }
 
+/** Begins the text of a check that could not be made. */
+export const uncheckedWords = 'not checked: '
+
 /** The report of a host that could not be asked. */
 export function uncheckedHost(why: string, remedy: string): readonly HostProblem[] {
-  return (['rights', 'firewall', 'names'] as const).map((check) => ({ check, text: `not checked: ${why}`, remedy }))
+  return (['rights', 'firewall', 'names'] as const).map((check) => ({ check, text: uncheckedWords + why, remedy }))
 }
 
 /** method → [parameters, result]. */

@@ -50,6 +50,7 @@ import { RoleKeeper } from './members/role-keeper.js'
 import { VoterKeeper } from './members/voter-keeper.js'
 import { voterFloor } from './members/votes.js'
 import type { Founding, ManagerOptions } from './options.js'
+import { Lookout } from './problems/lookout.js'
 import { FirstElection } from './replica/first-election.js'
 import { Mesh } from './replica/mesh.js'
 import type { RaftLinks } from './replica/raft-links.js'
@@ -84,6 +85,7 @@ export class Manager {
   readonly #engines: Engines
   readonly #proxies: Proxies
   readonly #firstElection: FirstElection
+  readonly #lookout: Lookout
   #acme: AcmeKeeper | undefined
   #founding: Founding | undefined
   #dispatcher: Dispatcher | undefined
@@ -133,6 +135,10 @@ export class Manager {
       term: () => this.term,
     })
     this.control = new ControlServer(this.#controlWorld())
+    const voters = () => ({ all: raft.status().conf.voters, answering: this.#reachable() })
+    const { cluster, storage, membership } = options
+    this.#lookout = new Lookout({ ...this.#controlWorld(), cluster, storage, membership, voters })
+    this.observeLeader((leader) => this.#lookout.desk.leaderIs(leader))
     const open = (anchor: Sealed): Uint8Array => openSecret(anchor, options)
     this.keyLinks = new KeyLinks({ clock, pool, control: this.control, view: () => store.view(), open })
     this.#join = new JoinServer({
@@ -196,6 +202,7 @@ export class Manager {
     }
     this.usage.start()
     this.raft.start()
+    this.#lookout.start()
     this.#firstElection.look()
   }
 
@@ -214,6 +221,7 @@ export class Manager {
     this.machines.stop()
     this.usage.stop()
     this.control.audit.stop()
+    await this.#lookout.stop()
     await this.#endLeadership()
     const world = this.#departureWorld()
     if (next === 'never') await leaveForGood(world)
@@ -622,6 +630,7 @@ export class Manager {
       store: this.store,
       logger: o.logger,
       machineRouter: this.machines.router,
+      lookout: () => this.#lookout,
       engines: this.#engines,
       proxies: this.#proxies,
       usage: this.usage,

@@ -52,7 +52,7 @@ export interface ManagerOptions extends Pick<ControlWorld, 'askShelf' | 'bulk' |
   readonly raftDir: string | undefined
   /** The disk that holds `raftDir`, for simulations. */
   readonly raftFiles?: RaftRunnerOptions['files']
-  /** Storage for the exclusive use of the store, which notes there how far the log was applied. */
+  /** The store notes there how far the log was applied, and the manager that it has reported a lost quorum. */
   readonly storage: Storage
   readonly pool: LinkPool
   /** The managers learned when joining. Used until the local tables list any. */

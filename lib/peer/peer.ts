@@ -339,6 +339,9 @@ class RunningPeer implements Peer {
   get backup() {
     return this.#api.backup
   }
+  get webhook() {
+    return this.#api.webhook
+  }
   get problems() {
     return this.#api.problems
   }

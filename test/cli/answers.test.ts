@@ -78,6 +78,7 @@ leader   ★ m1 (id-m1), term 3
 quorum   ✔ 3 of 3 managers reachable, may lose 1
 level    1
 log      committed 40, applied 39
+problems ✔ none
 `,
     ],
   ]

@@ -516,6 +516,7 @@ function plainCalls(state: FakeState): PlainCalls {
         }
       }
     },
+    webhook: { set: needsPeers, get: needsPeers, test: needsPeers, remove: needsPeers },
     problems: async () => ({ items: state.problems, omitted: 0, stale: state.stale }),
     async clusterStatus() {
       heard('status')

@@ -19,7 +19,7 @@ const [viewer, coordinator, deployer, admin] = keyRoles
 /** The table of docs/guides/access.md, written down apart from the declarations. The first match counts. */
 const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s admin' | 'no key'])[] = [
   [
-    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|files\.report|blobs\.locate|access\.used|audit\.report)$/,
+    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|files\.report|blobs\.locate|access\.used|audit\.report|webhook\.alarm)$/,
     'no key',
   ],
   [/^(volumes\.evacuate|blobs\.check)$/, 'the cluster’s admin'],
@@ -31,7 +31,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints)$/, [viewer, deployer, admin]],
   [/^namespaces\.check$/, [deployer, admin]],
   [/^usage\.\w+$/, [viewer, deployer, admin]],
-  [/^(invite|backup|(tokens|ca|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
+  [/^(invite|backup|(tokens|ca|webhook|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
   [/^(lease|(kv|leases|claims|runs|duties|topics|machines)\.\w+)$/, [coordinator, deployer, admin]],
   [

@@ -31,6 +31,7 @@ const special: { readonly [V in AnyVerb]?: (ref: string) => object } = {
   'tasks.exec': () => ({ request: { type: 'stats' } }),
   'claims.ask': () => ({ kind: 'lock' }),
   'registries.login': () => ({ registry: `127.0.0.1:${(registry.address() as AddressInfo).port}` }),
+  'webhook.set': () => ({ url: `http://127.0.0.1:${(registry.address() as AddressInfo).port}/` }),
   'topics.poll': () => ({ wait: false }),
 }
 

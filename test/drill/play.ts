@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Judge } from './judge/judge.js'
 import { findLeftovers } from './judge/leftovers.js'
+import { findFalseAlarm, type Listed } from './judge/problems.js'
 import { findDifference } from './judge/truth.js'
 import { saveCluster, saveDatabase } from './operator/backups.js'
 import { deployGood, type FollowUp, playChange, type Scene } from './operator/changes.js'
@@ -43,6 +44,7 @@ export class Year {
       for (const untilMs = performance.now() + forMs; !next.done && performance.now() < untilMs; next = steps.next())
         await this.#playStep(operator, next.value)
       await this.#awaitSchedule(operator)
+      await this.#awaitEmptyList(operator, 'at the end')
       this.judge.close()
     }
     await Promise.all([this.judge.watch(), playAll()])
@@ -112,8 +114,16 @@ export class Year {
       async () => judge.findUnserved() ?? (await findDifference(operator.shop, this.#site.hosts)) ?? judge.findUnserved(),
     )
     judge.declareCalm()
+    await this.#awaitEmptyList(operator, 'after a step')
     await judge.data.audit()
     this.#reportsAfterFaults ??= await judge.data.countReports()
+  }
+
+  async #awaitEmptyList(operator: Operator, when: Parameters<typeof findFalseAlarm>[1]): Promise<void> {
+    await operator.waitUntil('the list of problems is empty', async () => {
+      const status = await operator.read<{ problems?: readonly Listed[] }>('status')
+      return status === undefined ? 'status fails' : findFalseAlarm(status.problems ?? [], when)
+    })
   }
 
   async #awaitSchedule(operator: Operator): Promise<void> {

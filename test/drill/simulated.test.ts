@@ -1,7 +1,9 @@
 import t, { type Test } from 'tap'
+import type { Problem } from '../../lib/contract/problems.js'
 import type { Admission } from '../../lib/drivers/engine-store.js'
 import { Engines } from '../../lib/manager/engines/engines.js'
 import { ControlServer } from '../../lib/manager/index.js'
+import { ProblemDesk } from '../../lib/manager/problems/desk.js'
 import { Store } from '../../lib/store/index.js'
 import { shrink, simulate, yearOf } from './simulated/index.js'
 import { formatStep, kinds, parseSteps, type Step } from './steps.js'
@@ -18,6 +20,12 @@ function falsify<Answer>(t: Test, verb: string, change: (answer: Answer) => Answ
     const answer = await carryOut.apply(this, call)
     return call[0] === verb ? change(answer as Answer) : answer
   } as typeof carryOut
+}
+
+function falsifyList(t: Test, items: () => readonly Problem[]): void {
+  const { list } = ProblemDesk.prototype
+  t.teardown(() => Object.assign(ProblemDesk.prototype, { list }))
+  ProblemDesk.prototype.list = () => ({ items: items(), omitted: 0, stale: false })
 }
 
 async function promiseBrokenBy(steps: string, seed = 1): Promise<string | undefined> {
@@ -78,13 +86,22 @@ t.test('a leader that hides tasks from a drain breaks the promise of truth', asy
 })
 
 t.test('a leader that hides its nodes and its reasons breaks the promise of candour', async (t) => {
-  for (const [verb, rosy] of Object.entries({
-    'nodes.list': { state: 'ready' },
-    'services.list': { why: '' },
-    'tasks.list': { why: '' },
-  }))
-    falsify<{ items: object[] }>(t, verb, (list) => ({ ...list, items: list.items.map((each) => ({ ...each, ...rosy })) }))
+  falsifyList(t, () => [])
   t.equal(await promiseBrokenBy('power-cut db 30s'), 'candour')
+})
+
+t.test('a list that always has an entry breaks the promise of rest', async (t) => {
+  const alarm = {
+    id: 'node/x',
+    kind: 'node',
+    severity: 'warning',
+    title: 'x',
+    detail: '',
+    remedy: '',
+    since: new Date(0),
+  } as const
+  falsifyList(t, () => [alarm])
+  t.equal(await promiseBrokenBy('run-job'), 'rest')
 })
 
 t.test('a leader that replaces all slots at once breaks the promise of service', async (t) => {

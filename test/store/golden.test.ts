@@ -28,8 +28,8 @@ t.test('the log, snapshots and backups of level 5 keep their bytes', async (t) =
   }
   t.strictSame(refused, [])
   t.strictSame(Object.fromEntries(Object.entries(hashes).map(([name, hash]) => [name, hash.digest('hex').slice(0, 16)])), {
-    log: '98d083ea5b676744',
-    snapshots: 'ae8c03e82270457f',
-    backups: '65ed05773509465f',
+    log: 'c5722e688fbcaa17',
+    snapshots: '5dd9187e55ac4919',
+    backups: 'bd8f599cc8bc8ca8',
   })
 })

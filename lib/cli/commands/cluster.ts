@@ -1,13 +1,19 @@
 import { Argument, type Command } from 'commander'
+import { isSkeinError, messageOf } from '../../base/errors.js'
+import type { ProblemList } from '../../contract/problems.js'
+import type { Service } from '../../contract/service-state.js'
 import type { Status } from '../../contract/status.js'
 import type { NodeRole } from '../../model/node.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { problemLines } from '../problem-lines.js'
 import { notesOn } from '../service-notes.js'
 import type { Session } from '../session.js'
 
 export function addClusterCommands(program: Command, act: Act): void {
-  addSharedOptions(program.command('status').description('the cluster as the asked peer sees it')).action(act(status))
+  addSharedOptions(program.command('status').description('the cluster as the asked peer sees it, and what is wrong')).action(
+    act(status),
+  )
   const role = new Argument('<role>', 'of the machine that joins').choices(['worker', 'manager'])
   addSharedOptions(program.command('invite').description('print the join string for the next machine').addArgument(role)).action(
     act(invite),
@@ -18,9 +24,29 @@ async function status(session: Session): Promise<ExitCode> {
   const answer = await (await session.cluster()).clusterStatus(session.call)
   if (answer.stale) session.output.sayStale()
   const isForPeople = session.output.options.format === 'table' && !session.output.options.quiet
-  const services = isForPeople && !answer.stale && (answer.level ?? 1) >= 5 ? await serviceLines(session) : []
-  session.output.value(answer, [...statusText(answer), ...services], answer.cluster)
+  const [services, list] = await Promise.all([
+    isForPeople && !answer.stale && (answer.level ?? 1) >= 5 ? serviceLines(session) : [],
+    isForPeople || session.output.options.format !== 'table' ? problemsOf(session, answer) : 'not asked',
+  ])
+  const isKnown = typeof list !== 'string'
+  const lines = isKnown ? problemLines(list, session.world.clock.wallMs()) : [`problems not known: ${list}`]
+  const problems = isKnown && { problems: list.items, ...(list.omitted > 0 && { problemsOmitted: list.omitted }) }
+  session.output.value({ ...answer, ...problems }, [...statusText(answer), ...services, ...lines], answer.cluster)
   return exitCodes.done
+}
+
+/** Long enough for an election. A worker that reaches no manager need not try for long. */
+const problemsWithinMs = { linked: 6_000, alone: 1_000 } as const
+
+/** Resolves with the reason if there is no list. */
+async function problemsOf(session: Session, { quorum }: Status): Promise<ProblemList | string> {
+  const withinMs = quorum.reachable === 0 ? problemsWithinMs.alone : problemsWithinMs.linked
+  const deadlineMs = Math.ceil(Math.min(withinMs, (session.remainingMs ?? Number.POSITIVE_INFINITY) / 2))
+  try {
+    return await (await session.cluster()).problems({ signal: session.signal, deadlineMs })
+  } catch (error) {
+    return isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD') ? 'the peer runs an older release' : messageOf(error)
+  }
 }
 
 /** The status is asked for when things go wrong, so a slow or refused list must not cost its answer. */
@@ -29,7 +55,9 @@ const servicesWithinMs = 1_000
 async function serviceLines(session: Session): Promise<readonly string[]> {
   const { services } = await session.cluster()
   const list = await services.list({}, { signal: session.signal, deadlineMs: servicesWithinMs }).catch(() => undefined)
-  return (list?.items ?? []).flatMap((service) => notesOn(service).map((note) => `service  ○ ${service.name}: ${note}`))
+  // Tasks that are not ready stand in the list of problems.
+  const notes = (service: Service) => notesOn({ ...service, ready: service.running })
+  return (list?.items ?? []).flatMap((service) => notes(service).map((note) => `service  ○ ${service.name}: ${note}`))
 }
 
 function statusText(status: Status): readonly string[] {

@@ -2,7 +2,7 @@
 
 import type { Finding } from '../../contract/doctor.js'
 import type { HostReport } from '../../contract/nodes.js'
-import { listOf } from './safety.js'
+import { listOf } from '../../model/host-measures.js'
 
 const fine = {
   rights: 'the engine, names and port 80 may be used',

@@ -10,6 +10,7 @@ import type { CertificateAuthority } from '../../contract/authority.js'
 import type { Check, Finding } from '../../contract/doctor.js'
 import type { Node, NodeLoad } from '../../contract/nodes.js'
 import type { Status } from '../../contract/status.js'
+import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/host-measures.js'
 import { findLevel, softwareOf } from '../../model/level.js'
 
 export interface Facts {
@@ -22,38 +23,6 @@ export interface Facts {
   readonly next: string | undefined
   readonly nowMs: number
 }
-
-const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
-const mebibyte = 1024 ** 2
-
-/** The thresholds at which a value needs attention (`watch`) and at which it blocks stopping a peer (`stop`). */
-export const limits = {
-  certificateLeftMs: {
-    // Nodes renew with at least 18 days left, workers without a directory with 2.8. Less means that renewal keeps failing.
-    watch: 2 * dayMs,
-    // A worker whose certificate expires while it is stopped must join again. Half a day covers a failed upgrade.
-    stop: dayMs / 2,
-  },
-  clockMs: {
-    // Clock skew misorders task and log timestamps, and distorts restart delays after a leader change. A difference of a few
-    // seconds may be only the delay of the message that reported it.
-    watch: 10_000,
-    // New certificates begin an hour in the past, so that clocks may differ by as much.
-    stop: hourMs,
-  },
-  syncMs: {
-    // Every write waits for a majority's disks. A solid-state disk syncs in a few milliseconds, a spinning disk in about 20.
-    watch: 100,
-    // The next election needs two syncs in a row, the candidate's and a voter's, within an election timeout: 1 s at least by default.
-    stop: 500,
-  },
-  diskFreeBytes: {
-    // Task logs and the next release's packages need space in addition to the Raft log.
-    watch: 2_048 * mebibyte,
-    // A starting manager may create a log segment (64 MiB) and a snapshot before it removes the files they replace.
-    stop: 256 * mebibyte,
-  },
-} as const
 
 /** A problem found on one or more nodes. */
 type Remark = Required<Pick<Finding, 'text' | 'remedy'>> & { readonly state: 'watch' | 'stop' }
@@ -141,18 +110,12 @@ function findReleases({ status: { level = 1 }, nodes }: Facts): Finding {
 }
 
 function findCertificates(facts: Facts): Finding {
-  const { authority, nodes, nowMs } = facts
-  const leftMs = ({ certificateEnds }: NodeLoad): number | undefined => certificateEnds && certificateEnds.getTime() - nowMs
+  const { authority, nodes } = facts
   const renewing = nodes.filter(({ id }) => authority.waitingFor.includes(id))
   return findMeasured(facts, {
     check: 'certificates',
-    limits: limits.certificateLeftMs,
-    badness: 'low',
-    value: leftMs,
-    words: (left) => (left <= 0 ? 'has one that ended' : `has one for ${span(left)}`),
     fine: (least) => `the first ends in ${span(least)}`,
     without: 'none is shown',
-    remedy: 'see why it is not renewed in the log of that peer',
     more: [
       ...(renewing.length === 0 ? [] : [watch(`${namesOf(renewing)} must renew for a new root`, 'wait for it (skein ca show)')]),
       ...remarksOnRoutes(authority),
@@ -175,13 +138,8 @@ function findClocks(facts: Facts): Finding {
   const unknown = facts.nodes.filter(({ load }) => load !== undefined && isTelling(load) && load.clockAheadMs === undefined)
   return findMeasured(facts, {
     check: 'clocks',
-    limits: limits.clockMs,
-    badness: 'high',
-    value: ({ clockAheadMs }) => clockAheadMs && Math.abs(clockAheadMs),
-    words: (off, { clockAheadMs = 0 }) => `is ${span(off)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`,
     fine: (most) => `within ${span(most)} of the leader's`,
     without: 'not compared yet',
-    remedy: 'have it set by NTP',
     more: unknown.length === 0 ? [] : [watch(`not compared yet with ${namesOf(unknown)}`, 'ask again in a minute')],
   })
 }
@@ -189,13 +147,8 @@ function findClocks(facts: Facts): Finding {
 function findSyncs(facts: Facts): Finding {
   return findMeasured(facts, {
     check: 'log',
-    limits: limits.syncMs,
-    badness: 'high',
-    value: ({ syncMs }) => syncMs,
-    words: (ms) => `takes ${span(ms)} to write and sync`,
     fine: (most) => `written and synced within ${span(most)}`,
     without: 'nothing was written yet',
-    remedy: 'give it a faster disk, or one that nothing else keeps busy',
   })
 }
 
@@ -212,44 +165,34 @@ function findDatagrams({ nodes }: Facts): Finding {
 function findDisks(facts: Facts): Finding {
   return findMeasured(facts, {
     check: 'disks',
-    limits: limits.diskFreeBytes,
-    badness: 'low',
-    value: ({ diskFreeBytes }) => diskFreeBytes,
-    words: (free) => `has ${memory(free)} free`,
     fine: (least) => `at least ${memory(least)} free`,
     without: 'nothing is kept on any',
-    remedy: 'make room there',
   })
 }
 
 interface Measure {
-  readonly check: Check
-  readonly limits: { readonly watch: number; readonly stop: number }
-  /** Which values are the bad ones. */
-  readonly badness: 'high' | 'low'
-  value(load: NodeLoad): number | undefined
-  /** Describes a bad value. The text follows the node's name. */
-  words(value: number, load: NodeLoad): string
+  readonly check: keyof typeof hostMeasures
   /** Describes the worst value when all values are acceptable. */
   fine(worst: number): string
   /** The text used when nodes report health data, but none reports this value. */
   readonly without: string
-  readonly remedy: string
   readonly more?: readonly Remark[]
 }
 
-function findMeasured({ nodes, next }: Facts, measure: Measure): Finding {
-  const { check, limits: limit, badness, value, words, fine, without, remedy, more = [] } = measure
+function findMeasured({ nodes, next, nowMs }: Facts, { check, fine, without, more = [] }: Measure): Finding {
+  const measure: HostMeasure = hostMeasures[check]
+  const { badness, value, words, remedy } = measure
   const sign = badness === 'high' ? 1 : -1
   const measured = nodes
     .flatMap((node) => {
-      const its = node.load && value(node.load)
+      const its = node.load && value(node.load, nowMs)
       return node.load === undefined || its === undefined ? [] : [{ node, load: node.load, value: its }]
     })
     .sort((a, b) => sign * (b.value - a.value))
-  const isPast = (its: number, border: number): boolean => sign * its >= sign * border
-  const bad = measured.filter((each) => isPast(each.value, limit.watch))
-  const isStop = bad.some((each) => isPast(each.value, limit.stop) && (each.node.role === 'manager' || each.node.id === next))
+  const bad = measured.filter((each) => isPast(measure, each.value, 'watch'))
+  const isStop = bad.some(
+    (each) => isPast(measure, each.value, 'stop') && (each.node.role === 'manager' || each.node.id === next),
+  )
   const text = listOf(bad.map((each) => `${each.node.name} ${words(each.value, each.load)}`))
   const remarks: Remark[] = bad.length === 0 ? [] : [{ state: isStop ? 'stop' : 'watch', text, remedy }]
   const [worst] = measured
@@ -288,22 +231,6 @@ function watch(text: string, remedy: string): Remark {
   return { state: 'watch', text, remedy }
 }
 
-/** The most nodes named in one line, so that it stays readable with hundreds of nodes. */
-const namedMax = 5
-
 function namesOf(nodes: readonly Node[]): string {
   return listOf(nodes.map(({ name }) => name))
-}
-
-export function listOf(texts: readonly string[]): string {
-  const more = texts.length - namedMax
-  return `${texts.slice(0, namedMax).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
-}
-
-/** Formats a duration, rounded to one unit. */
-function span(ms: number): string {
-  if (ms < 1_000) return `${Math.round(ms)} ms`
-  if (ms < 2 * minuteMs) return `${Math.round(ms / 1_000)} s`
-  if (ms < 2 * hourMs) return `${Math.round(ms / minuteMs)} min`
-  return ms < 2 * dayMs ? `${Math.round(ms / hourMs)} h` : `${Math.floor(ms / dayMs)} days`
 }

@@ -5,9 +5,9 @@ import type { Call } from '../../contract/call.js'
 import type { Finding } from '../../contract/doctor.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
+import { listOf } from '../../model/host-measures.js'
 import { type InNamespace, qualifiedName } from '../../model/namespace.js'
 import type { PlainCalls } from '../workflow.js'
-import { listOf } from './safety.js'
 
 /** Each explanation costs two calls and a line. The services with the fewest running tasks come first. */
 const explainedMax = 5

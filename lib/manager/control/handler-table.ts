@@ -56,7 +56,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...nodeHandlers({
       clock: world.clock,
       store,
-      facts: world,
+      facts: () => ({ ...world, isSilent: world.lookout().desk.unrecordedSilence() }),
       checkHosts: (ref, context) => checkHosts(world, ref, context),
       term: () => world.term(),
       checkRemovable: (record) => world.checkRemovable(record),
@@ -67,7 +67,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...servicesOver(submit),
     ...ensureHandler(world, submit, servicesOver),
     ...topicHandlers(world),
-    ...problemHandlers(world),
+    ...problemHandlers(world, { submit, once }),
     ...routeHandlers(world),
     ...certificateHandlers(world),
     ...auditHandlers(view, { submit, once }),

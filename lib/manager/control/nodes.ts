@@ -14,7 +14,8 @@ import { type LiveFacts, presentNode, withOwnTasks } from './present.js'
 import type { Writer } from './writer.js'
 
 export interface NodeHandlersWorld extends RetireWorld, Writer {
-  readonly facts: LiveFacts
+  /** Asked once for each answer. */
+  facts(): LiveFacts
   checkHosts(ref: string | undefined, context: CallContext): Promise<readonly HostReport[]>
   /** Throws when removing this manager would risk the quorum. */
   checkRemovable(node: NodeRecord): void
@@ -31,7 +32,7 @@ export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
   const { clock, store, facts, submit, once } = world
   const view = () => store.view()
   const shown = (ref: string, { principal }: CallContext): Node =>
-    withOwnTasks(presentNode(view(), findNode(view(), ref), facts), principal)
+    withOwnTasks(presentNode(view(), findNode(view(), ref), facts()), principal)
   const remove: Handlers<NodeVerb>['nodes.remove'] = async ({ ref, force }, context) =>
     await once(context, async () => {
       const record = findNode(view(), ref)
@@ -49,7 +50,8 @@ export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
   return {
     'nodes.list': async (_, { principal }) => {
       const nodes = [...view().nodes()].sort(byName)
-      const items = nodes.map((each) => withOwnTasks(presentNode(view(), each, facts), principal))
+      const live = facts()
+      const items = nodes.map((each) => withOwnTasks(presentNode(view(), each, live), principal))
       const isLong = nodes.length > wholeLoadsMax
       return { items: isLong ? items.map(withBusynessOnly) : items, version: view().version, stale: false }
     },

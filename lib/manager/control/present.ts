@@ -28,6 +28,8 @@ export interface LiveFacts {
   readonly leader: string | undefined
   raftRole(raftId: number): Node['raft']
   load(node: string): NodeLoad | undefined
+  /** Set while no leader can record a node's silence: whether the node does not answer this manager. */
+  readonly isSilent?: ((node: NodeRecord) => boolean) | undefined
   /** Why a pending task is not placed; known on the leader. */
   pendingWhy(task: TaskRecord): string | undefined
   current(view: View, task: TaskRecord): boolean
@@ -168,6 +170,8 @@ export function reservationsOf(view: View, node: string, counts = (_service: str
   }
 }
 
+const silentNode = { state: 'unknown', why: 'does not answer, and no leader can record that', load: undefined } as const
+
 export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
   return {
     id: node.id,
@@ -188,6 +192,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
     description: node.description,
     ...reservationsOf(view, node.id),
     load: facts.load(node.id),
+    ...(node.state !== 'down' && facts.isSilent?.(node) && silentNode),
   }
 }
 

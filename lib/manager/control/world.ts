@@ -10,6 +10,7 @@ import type { Endpoint } from '../../contract/networks.js'
 import type { Bulk } from '../../contract/peers/bulk.js'
 import type { AskShelf } from '../../contract/peers/shelf.js'
 import type { AskTask } from '../../contract/peers/task-access.js'
+import type { AlarmState, WebhookSpec } from '../../contract/problems.js'
 import type { RouteCertificate } from '../../contract/routes.js'
 import type { Status } from '../../contract/status.js'
 import type { Why } from '../../contract/tasks.js'
@@ -23,6 +24,7 @@ import type { BlobKeeper } from '../blobs/blob-keeper.js'
 import type { Engines } from '../engines/engines.js'
 import type { Proxies } from '../http/proxies.js'
 import type { Router } from '../machines/router.js'
+import type { ProblemDesk } from '../problems/desk.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 import type { LeaseWorld } from './leases.js'
 import type { LiveFacts } from './present.js'
@@ -34,7 +36,18 @@ interface AcmeOrders {
   renew(host: string): string | undefined
 }
 
+/** What the verbs need of the `Lookout`. */
+export interface Lookouts {
+  readonly desk: ProblemDesk
+  /** The stored webhook. */
+  spec(): WebhookSpec | undefined
+  /** Sends a test message, and resolves with the reason of a failure. */
+  test(): Promise<string | undefined>
+  alarm(): Promise<AlarmState>
+}
+
 export interface ControlWorld extends LiveFacts, LeaseWorld {
+  lookout(): Lookouts
   readonly clock: Clock
   readonly store: Store
   readonly logger: Logger

@@ -1,15 +1,18 @@
-/** Has the nodes with an engine check their hosts. */
+/** Has the nodes with an engine check their hosts, and records the findings for the list of problems. */
 
 import { messageOf } from '../../base/errors.js'
 import type { CallHead } from '../../contract/call.js'
 import type { HostReport } from '../../contract/nodes.js'
-import { uncheckedHost } from '../../drivers/engine-store.js'
+import { uncheckedHost, uncheckedWords } from '../../drivers/engine-store.js'
 import { engineDriverOf } from '../../model/driver-status.js'
+import { levelOf } from '../../model/level.js'
+import type { Op } from '../../store/command.js'
 import { findNode } from '../../store/queries.js'
 import type { ControlWorld } from '../control/world.js'
 
 /** The rest of a call's deadline is left for the answer. */
 const shareOfDeadline = 0.8
+const recordMs = 1_000
 
 export async function checkHosts(
   { store, engines }: ControlWorld,
@@ -21,7 +24,7 @@ export async function checkHosts(
     (node) => node.state === 'ready' && engineDriverOf(node) !== undefined,
   )
   nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
-  return await Promise.all(
+  const reports = await Promise.all(
     nodes.map(async ({ id, name, description }) => {
       const problems = await engines
         .ask(id, 'checkHost', {}, head.deadlineMs * shareOfDeadline, head.signal)
@@ -32,4 +35,13 @@ export async function checkHosts(
       return { node: id, nodeName: name, problems }
     }),
   )
+  const ops = reports.flatMap(({ node, problems }): Op[] => {
+    const findings = problems.filter(({ text }) => !text.startsWith(uncheckedWords))
+    const isNews = findings.length > 0 || (problems.length === 0 && store.view().hostCheck(node) !== undefined)
+    return isNews ? [{ op: 'host.checked', node, findings }] : []
+  })
+  // The caller wants the reports, also if the cluster's level or quorum does not allow the record.
+  if (ops.length > 0 && levelOf(view.cluster) >= 5)
+    await store.submit(ops, { by: 'leader', deadlineMs: recordMs }).catch(() => undefined)
+  return reports
 }

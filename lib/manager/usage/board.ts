@@ -72,6 +72,12 @@ export class UsageBoard {
     return [...this.#rows.keys()].flatMap((service) => this.rowsOf(service, nowMs))
   }
 
+  /** A service's traffic since the integrals were last taken. */
+  trafficSoFar(service: string, nowMs: number): Traffic {
+    for (const held of this.#rows.get(service)?.values() ?? []) this.#integrate(held, nowMs)
+    return this.#integrals.services.get(service)?.traffic ?? noTraffic
+  }
+
   /** The integrals since the previous call. */
   takeIntegrals(nowMs: number): Integrals {
     for (const byNode of this.#rows.values()) for (const held of byNode.values()) this.#integrate(held, nowMs)

@@ -82,6 +82,14 @@ export class UsageWatch {
     }
   }
 
+  /** A service's requests and errors in the last complete step and since, so within the last 10 to 20 s. */
+  lately(service: string): { readonly requests: number; readonly errors: number } {
+    const last = this.#services.get(service)?.get(this.#open.step - 1)
+    const since = this.#board.trafficSoFar(service, this.#world.clock.now())
+    const count = (rate: 'requestsPerSecond' | 'errorsPerSecond'): number => ((last?.[rate] ?? 0) * stepMs + since[rate]) / 1_000
+    return { requests: count('requestsPerSecond'), errors: count('errorsPerSecond') }
+  }
+
   /** Calls the listener with a service's id when a node has sent new figures for it. Returns an unsubscribe function. */
   onChange(listener: (service: string) => void): () => void {
     this.#listeners.add(listener)

@@ -1,9 +1,18 @@
-/** The promise of candour: asks `status`, `doctor` and `why`, and looks for the cause of a gap in what they complain of. */
+/** The promise of candour: looks for the cause of a gap in the list of problems. Release 0.4.0 has none, and is asked `why`, `status` and `doctor`. */
 import type { Host } from '../site/host.js'
 import { type Door, shopHost } from './clients.js'
 import type { Disturbance, Errand } from './gaps.js'
+import type { Listed } from './problems.js'
 
 export const candourMs = 10_000
+
+/** The entries of the list as lines. Undefined if the host runs a release without one. */
+export async function problemsAt(desk: Host): Promise<readonly string[] | undefined> {
+  const { code, stdout } = await desk.run(['skein', 'status', '--format', 'json', '--timeout', '20s'])
+  const { problems } = code === 0 ? (JSON.parse(stdout) as { problems?: readonly Listed[] }) : { problems: [] }
+  const mayBeCause = ({ id }: Listed): boolean => !/^(releases|host\/\w+\/(log|clocks|certificates))$/.test(id)
+  return problems?.filter(mayBeCause).map(({ title, detail }) => `✖ ${title}: ${detail}`)
+}
 
 /** What an operator asks about a failing errand, in order. `doctor` is last, because it starts containers on every host. */
 export function questionsOn(errand: Errand, door: Door): readonly (readonly string[])[] {
@@ -24,8 +33,9 @@ export function namesCause(complaints: readonly string[], errand: Errand, distur
   const services = ['app', 'api', 'web', 'front', ...(errand === 'order' ? ['db'] : []), ...(errand === 'cart' ? ['cache'] : [])]
   const causes = [
     ...hosts,
-    ...services.map((service) => `shop_${service} (runs 0|has no healthy)`),
-    'no quorum',
+    ...services.map((service) => `shop_${service} (runs 0|has no healthy|keeps crashing|answers with errors)`),
+    'no (quorum|leader)',
+    'No manager answers',
     '[01] of 3 managers',
   ]
   const pattern = new RegExp(`\\b(${causes.join('|')})\\b`)

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from '../site/host.js'
 import type { HostName } from '../steps.js'
 import { BrokenPromise, type Story, secondsOf, timeOf } from '../story.js'
-import { candourMs, complaintsOf, namesCause, questionsOn } from './candour.js'
+import { candourMs, complaintsOf, namesCause, problemsAt, questionsOn } from './candour.js'
 import { Client, type Door } from './clients.js'
 import { nameOf, runningOn } from './containers.js'
 import { DataJudge } from './data.js'
@@ -130,9 +130,10 @@ export class Judge {
       const client = this.#clients.find(isOpen)
       const desk = this.#hosts.find(({ name }) => this.#disturbances.every(({ host }) => host !== name))
       if (client === undefined || desk === undefined) continue
-      for (const words of questionsOn(client.errand, client.door)) {
+      const listed = await problemsAt(desk)
+      for (const words of listed === undefined ? questionsOn(client.errand, client.door) : [['status']]) {
         if (!isOpen(client)) break
-        const complaints = await complaintsOf(desk, words)
+        const complaints = listed ?? (await complaintsOf(desk, words))
         this.#story.tell(`    ${desk.name}$ skein ${words.join(' ')}\n${complaints.join('\n')}`)
         for (const { errand, failure } of this.#clients)
           if (namesCause(complaints, errand, this.#disturbances)) explained.add(failure?.gapStartMs)
@@ -144,7 +145,7 @@ export class Judge {
       if (isOpen(client))
         throw new BrokenPromise(
           'candour',
-          `${client.errand} through ${client.door.name} has failed for over 10 s, and no command names the cause`,
+          `${client.errand} through ${client.door.name} has failed for over 10 s, and skein does not name the cause`,
         )
     }
   }

@@ -54,6 +54,7 @@ export async function judgeEnd(world: World, operator: Operator): Promise<void> 
     if (!others.every((other) => isDeepStrictEqual(other, first) || isDeepStrictEqual(plain(other), plain(first))))
       judge.breaks('rest', `the managers differ in the row ${key}: ${JSON.stringify([first, ...others].map(plain))}`)
   }
+  await operator.awaitEmptyList('at the end')
   judge.service.close()
   if (!(await operator.terminal.run('stack rm shop')).isDone) judge.breaks('rest', 'the stack could not be removed')
   if (world.containers().some(isRunning)) judge.breaks('truth', 'the stack was removed, but a container still runs')

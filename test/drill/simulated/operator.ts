@@ -1,6 +1,7 @@
 /** The operator: plays a step, waits until the shop is back, and does what skein tells an operator to do. */
 import { pause } from '../../../lib/base/pause.js'
 import type { PlannedFounder } from '../../../lib/offline/founder-dir.js'
+import { findFalseAlarm } from '../judge/problems.js'
 import {
   type Action,
   formatAction,
@@ -83,8 +84,13 @@ export class Operator {
     this.wanted = isDone ? files : undefined
   }
 
-  settle(): Promise<void> {
-    return this.until(() => clusterUnrest(this.world) ?? shopUnrest(this.world, this.wanted))
+  async settle(): Promise<void> {
+    await this.until(() => clusterUnrest(this.world) ?? shopUnrest(this.world, this.wanted))
+    if (this.wanted !== undefined) await this.awaitEmptyList('after a step')
+  }
+
+  awaitEmptyList(when: Parameters<typeof findFalseAlarm>[1]): Promise<void> {
+    return this.until(async () => findFalseAlarm((await this.terminal.cluster.problems()).items, when))
   }
 
   /** Reads why the database or the cache is away, also while another command waits. Never resolves. */

@@ -1,0 +1,137 @@
+/** Gathers the facts for the list of problems on one manager, and remembers when it first saw each problem. */
+
+import type { Clock } from '../../base/clock.js'
+import type { NodeLoad } from '../../contract/nodes.js'
+import type { ProblemList } from '../../contract/problems.js'
+import type { RouteCertificate } from '../../contract/routes.js'
+import type { Status } from '../../contract/status.js'
+import type { Membership } from '../../dispatcher/index.js'
+import type { Node } from '../../model/node.js'
+import type { Task } from '../../model/task.js'
+import type { Store } from '../../store/store.js'
+import type { UsageWatch } from '../usage/usage-watch.js'
+import { type Audience, type Dated, dated, findAll, listFor } from './list.js'
+
+export interface DeskWorld {
+  readonly clock: Clock
+  readonly store: Pick<Store, 'view' | 'time'>
+  readonly node: string
+  readonly membership: Membership | undefined
+  readonly usage: Pick<UsageWatch, 'lately'>
+  status(): Status
+  /** The raft ids of the voters, and of those that answer. */
+  voters(): { readonly all: readonly number[]; readonly answering: ReadonlySet<number> }
+  load(node: string): NodeLoad | undefined
+  pendingWhy(task: Task): string | undefined
+  waitsFor(task: Task): string | undefined
+  routeCertificates(): readonly RouteCertificate[]
+}
+
+const itemsMax = 500
+/** A look without a predecessor within this time cannot know whether a problem has lasted in between. */
+const rememberedMs = 60_000
+
+export class ProblemDesk {
+  /** Why the last delivery to the webhook failed. */
+  webhookFailure: string | undefined
+  readonly #world: DeskWorld
+  readonly #certificates: () => readonly RouteCertificate[]
+  readonly #look: () => readonly Dated[]
+  #seen = { atMs: Number.NEGATIVE_INFINITY, sinceMs: new Map() as ReadonlyMap<string, number> }
+  #leaderlessSinceMs: number | undefined
+  #hadLeader = false
+
+  constructor(world: DeskWorld) {
+    this.#world = world
+    this.#certificates = rationed(world.clock, 100, () => world.routeCertificates())
+    this.#look = rationed(world.clock, 20, () => this.#find())
+    this.#leaderlessSinceMs = world.clock.wallMs()
+  }
+
+  leaderIs(leader: string | undefined): void {
+    this.#hadLeader ||= leader !== undefined
+    this.#leaderlessSinceMs = leader === undefined ? (this.#leaderlessSinceMs ?? this.#world.clock.wallMs()) : undefined
+  }
+
+  /** True while this manager knows a leader, and that leader is not itself without a majority. */
+  get isLed(): boolean {
+    const { leader, leading, quorum } = this.#world.status()
+    return leader !== undefined && (!leading || 2 * quorum.reachable > quorum.voters)
+  }
+
+  /** Returns a test for the nodes that do not answer although no leader can record that. Undefined while there is a leader. */
+  unrecordedSilence(): ((node: Node) => boolean) | undefined {
+    return this.isLed ? undefined : this.#silence()
+  }
+
+  /** All problems, before they are folded. */
+  look(): readonly Dated[] {
+    return this.#look()
+  }
+
+  list(audience: Audience): ProblemList {
+    const problems = this.look()
+    const all = listFor(problems, audience)
+    const lost = problems.find(({ id }) => id === 'quorum')
+    const asOfMs = lost === undefined ? this.#world.clock.wallMs() : this.#hadLeader ? lost.sinceMs : undefined
+    return {
+      items: all.slice(0, itemsMax),
+      omitted: Math.max(0, all.length - itemsMax),
+      stale: lost !== undefined,
+      ...(asOfMs !== undefined && { asOf: new Date(asOfMs) }),
+    }
+  }
+
+  /** A leader judges workers by their sessions. Without one, the failure detector is all that is left. */
+  #silence(): (node: Node) => boolean {
+    const { node: self, membership, voters } = this.#world
+    const [{ all, answering }, { isLed }] = [voters(), this]
+    return ({ id, raftId = 0 }) => {
+      if (id === self) return false
+      if (all.includes(raftId) && !answering.has(raftId)) return true
+      return !isLed && (membership?.member(id)?.state ?? 'alive') !== 'alive'
+    }
+  }
+
+  #find(): readonly Dated[] {
+    const { clock, store, node: self, load, pendingWhy, waitsFor, voters, usage } = this.#world
+    const [view, nowMs, wallMs, isSilent] = [store.view(), store.time.peek(), clock.wallMs(), this.#silence()]
+    const { all } = voters()
+    // A link outlives a frozen peer for a while, so the count of links is too high.
+    const silent = [...view.nodes()].filter((node) => all.includes(node.raftId ?? 0) && isSilent(node))
+    const found = findAll({
+      view,
+      nowMs,
+      wallMs,
+      self,
+      quorum: { voters: all.length, reachable: Math.min(voters().answering.size, all.length - silent.length) },
+      leaderlessSinceMs: this.isLed ? undefined : (this.#leaderlessSinceMs ?? wallMs),
+      isSilent,
+      load,
+      waitsFor: (task) => (task.observed === 'pending' ? pendingWhy(task) : waitsFor(task)),
+      requestsOf: (service) => usage.lately(service),
+      certificates: this.#certificates(),
+      webhookFailure: view.webhook() && this.webhookFailure,
+    })
+    const before = clock.now() - this.#seen.atMs < rememberedMs ? this.#seen.sinceMs : new Map<string, number>()
+    const { problems, sinceMs } = dated(found, before, nowMs)
+    this.#seen = { atMs: clock.now(), sinceMs }
+    return problems
+  }
+}
+
+/** Below this cost a result is always fresh, so that a small cluster shows a change at once. */
+const freeMs = 10
+
+/** Reuses a result for `factor` times as long as it took, so that no number of callers can keep a manager busy. */
+function rationed<T>(clock: Clock, factor: number, compute: () => T): () => T {
+  let last: { readonly value: T; readonly untilMs: number } | undefined
+  return () => {
+    const startMs = clock.now()
+    if (last !== undefined && startMs < last.untilMs) return last.value
+    const value = compute()
+    const costMs = clock.now() - startMs
+    last = { value, untilMs: clock.now() + Math.min(factor * Math.max(0, costMs - freeMs), factor * 200) }
+    return value
+  }
+}

@@ -1,0 +1,62 @@
+/** What the finders of problems read, and what they return. */
+
+import type { NodeLoad } from '../../contract/nodes.js'
+import type { Problem } from '../../contract/problems.js'
+import type { RouteCertificate } from '../../contract/routes.js'
+import type { Node } from '../../model/node.js'
+import type { Task } from '../../model/task.js'
+import type { View } from '../../store/view.js'
+
+export interface Facts {
+  readonly view: View
+  /** On the leader's time, like the times of records. */
+  readonly nowMs: number
+  /** For duties, schedules and certificates, which follow the wall clock. */
+  readonly wallMs: number
+  /** The id of the manager that looks. */
+  readonly self: string
+  readonly quorum: { readonly voters: number; readonly reachable: number }
+  /** Set while this manager has no leader with a majority. */
+  readonly leaderlessSinceMs: number | undefined
+  /** True if the node does not answer this manager, whatever its record says. */
+  isSilent(node: Node): boolean
+  load(node: string): NodeLoad | undefined
+  /** Why a task has no node, or has not been started. Only the leader knows. */
+  waitsFor(task: Task): string | undefined
+  /** A service's requests in the last 10 to 20 s. */
+  requestsOf(service: string): { readonly requests: number; readonly errors: number }
+  readonly certificates: readonly RouteCertificate[]
+  /** Why the last delivery to the webhook failed. */
+  readonly webhookFailure: string | undefined
+}
+
+/** A problem before it is folded into its cause. */
+export interface Found extends Omit<Problem, 'since' | 'stale' | 'affects' | 'namespace'> {
+  /** The namespace, also `default`. Absent for a problem of the cluster itself. */
+  readonly scope?: string
+  /** Absent if no record shows the beginning. */
+  readonly sinceMs?: number | undefined
+  /** The problem is listed only once it has lasted this long. */
+  readonly graceMs?: number
+  /** The ids of problems that explain this one. If one of them is listed, this problem becomes a part of it. */
+  readonly causes?: readonly string[]
+  /** What the cause's entry says about this problem. Default: the title. */
+  readonly asEffect?: string
+  /** The problem is listed only as the cause of another. */
+  readonly isOnlyCause?: boolean
+  /** The manager observes it directly, so it is true without a quorum too. */
+  readonly isLive?: boolean
+}
+
+export function nodeProblemId(node: string): string {
+  return `node/${node}`
+}
+
+/** Joins the parts that are not empty. */
+export function joined(...parts: readonly (string | false | undefined)[]): string {
+  return parts.filter(Boolean).join('; ')
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}

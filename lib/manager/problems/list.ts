@@ -1,0 +1,165 @@
+/** Makes the one list: finds every problem, folds effects into their causes, and puts the worst first. Pure. */
+
+import type { Problem } from '../../contract/problems.js'
+import { inNamespace } from '../../model/namespace.js'
+import { withNamespaceFlag } from '../../model/namespace-flag.js'
+import { type Facts, type Found, joined } from './facts.js'
+import { findBlobs, findCertificates, findTransfers, findVolumes } from './of-data.js'
+import { findDuties } from './of-duties.js'
+import { findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
+import { findServices } from './of-services.js'
+
+export type Dated = Found & { readonly sinceMs: number }
+
+/** What a caller may see. Everybody sees the loss of the quorum, because it makes every answer stale. */
+export interface Audience {
+  /** Absent: all namespaces. */
+  readonly namespace?: string
+  readonly seesCluster: boolean
+}
+
+/** Among problems of one severity, causes come before what they may cause. */
+const kindsInOrder: readonly Problem['kind'][] = [
+  'quorum',
+  'node',
+  'tasks',
+  'volume',
+  'route',
+  'rollout',
+  'certificate',
+  'autoscale',
+  'job',
+  'duty',
+  'copies',
+  'host',
+  'webhook',
+  'releases',
+]
+const effectsNamed = 5
+const affectsMax = 100
+/** Keeps the longest list within one message. */
+const textCharsMax = 1_000
+/** Only a cycle of dependencies makes a longer chain of causes. */
+const chainMax = 100
+
+export function findAll(facts: Facts): readonly Found[] {
+  const nodes = findNodes(facts)
+  return [
+    ...findQuorum(facts),
+    ...nodes.values(),
+    ...findServices(facts, nodes),
+    ...findDuties(facts),
+    ...findCertificates(facts),
+    ...findTransfers(facts),
+    ...findVolumes(facts),
+    ...findBlobs(facts),
+    ...findHosts(facts, nodes),
+    ...findReleases(facts),
+    ...findWebhook(facts),
+  ]
+}
+
+function findWebhook({ webhookFailure: detail }: Facts): readonly Found[] {
+  if (detail === undefined) return []
+  const remedy = 'mend the receiver, then run skein webhook test; or change it with skein webhook set'
+  return [
+    { id: 'webhook', kind: 'webhook', severity: 'warning', title: 'The webhook receives nothing', detail, remedy, isLive: true },
+  ]
+}
+
+/**
+ * Dates each problem, and leaves out those within their grace time.
+ * @param before The result `sinceMs` of the last look. Records alone would move the beginning, as old attempts are deleted.
+ */
+export function dated(found: readonly Found[], before: ReadonlyMap<string, number>, nowMs: number) {
+  const all = found.map((each): Dated => ({ ...each, sinceMs: Math.min(each.sinceMs ?? nowMs, before.get(each.id) ?? nowMs) }))
+  return {
+    problems: all.filter(({ sinceMs, graceMs = 0 }) => nowMs - sinceMs >= graceMs),
+    sinceMs: new Map(all.map(({ id, sinceMs }) => [id, sinceMs])) as ReadonlyMap<string, number>,
+  }
+}
+
+/** An effect whose cause the audience may not see keeps an entry of its own. */
+export function listFor(all: readonly Dated[], { namespace, seesCluster }: Audience): readonly Problem[] {
+  const isSeen = ({ id, scope }: Dated): boolean =>
+    scope === undefined ? seesCluster || id === 'quorum' : namespace === undefined || scope === namespace
+  const byId = new Map(all.filter(isSeen).map((each) => [each.id, each]))
+  const effects = new Map<Dated, Dated[]>()
+  for (const each of byId.values()) {
+    const root = rootOf(each, byId)
+    const its = effects.get(root) ?? []
+    effects.set(root, its)
+    if (root !== each) its.push(each)
+  }
+  const isStale = byId.has('quorum')
+  return [...effects]
+    .filter(([{ isOnlyCause }, its]) => !isOnlyCause || its.length > 0)
+    .sort(
+      ([a, ofA], [b, ofB]) => Number(b.id === 'quorum') - Number(a.id === 'quorum') || byWeight(worstOf(a, ofA), worstOf(b, ofB)),
+    )
+    .map(([root, its]) => present(worstOf(root, its), its.sort(byWeight), isStale))
+}
+
+function rootOf(problem: Dated, byId: ReadonlyMap<string, Dated>): Dated {
+  let root = problem
+  for (let steps = 0; steps < chainMax; steps++) {
+    const cause = root.causes?.map((id) => byId.get(id)).find((each) => each !== undefined)
+    if (cause === undefined) return root
+    root = cause
+  }
+  return problem
+}
+
+function worstOf(root: Dated, effects: readonly Dated[]): Dated {
+  return root.severity === 'warning' && effects.some(({ severity }) => severity === 'critical')
+    ? { ...root, severity: 'critical' }
+    : root
+}
+
+function byWeight(a: Dated, b: Dated): number {
+  return (
+    Number(b.severity === 'critical') - Number(a.severity === 'critical') ||
+    kindsInOrder.indexOf(a.kind) - kindsInOrder.indexOf(b.kind) ||
+    a.sinceMs - b.sinceMs ||
+    (a.id < b.id ? -1 : 1)
+  )
+}
+
+function present(root: Dated, effects: readonly Dated[], isStale: boolean): Problem {
+  const { id, kind, severity, title, scope, service, node, checkedAt } = root
+  // The title of the quorum's entry names the silent managers already.
+  const named = effects.filter((each) => each.kind !== 'node')
+  const more = named.length > effectsNamed && `and ${named.length - effectsNamed} more`
+  const detail = joined(
+    root.detail,
+    ...named.slice(0, effectsNamed).map((each) => withFlag(each.asEffect ?? each.title, each)),
+    more,
+  )
+  const affects = [...new Set(effects.flatMap((each) => (each.service === service ? [] : (each.service ?? []))))].slice(
+    0,
+    affectsMax,
+  )
+  return {
+    id,
+    kind,
+    severity,
+    title: cut(title),
+    detail: cut(detail),
+    remedy: cut(withFlag(root.remedy, root)),
+    since: new Date(root.sinceMs),
+    ...inNamespace(scope),
+    ...(service !== undefined && { service }),
+    ...(node !== undefined && { node }),
+    ...(affects.length > 0 && { affects }),
+    ...(checkedAt && { checkedAt }),
+    ...(isStale && !root.isLive && { stale: true }),
+  }
+}
+
+function withFlag(text: string, { scope }: Dated): string {
+  return withNamespaceFlag(text, inNamespace(scope)?.namespace)
+}
+
+function cut(text: string): string {
+  return text.length <= textCharsMax ? text : `${text.slice(0, textCharsMax - 1).toWellFormed()}…`
+}

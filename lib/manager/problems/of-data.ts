@@ -1,0 +1,134 @@
+/** Finds the problems of certificates, of volumes and their copies, and of stored images and files. Pure. */
+
+import { listOf } from '../../model/host-measures.js'
+import { namespaceOf } from '../../model/namespace.js'
+import { ageText, isActive, sharesName, type Transfer } from '../../model/transfer.js'
+import { dataWords, shellName } from '../../model/volume.js'
+import { type BlobUse, blobUses, wordsOfUses } from '../../store/nouns/blob/queries.js'
+import { copiesOf, nodeOfSpare } from '../../store/nouns/transfer/queries.js'
+import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
+import { liveHolders, shelvesOf, takersOf } from '../blobs/placement.js'
+import { type Facts, type Found, joined, nodeProblemId } from './facts.js'
+
+/** The person who asked for a move or a restore has seen its failure, so it is listed only this long. */
+const failedTransferMs = 600_000
+/** A second copy of a large image needs this long. */
+const secondCopyMs = 120_000
+
+export function* findCertificates({ view, certificates }: Facts): Generator<Found> {
+  for (const certificate of certificates) {
+    const { host, source, state, notAfter, problem: detail } = certificate
+    if (detail === undefined) continue
+    const service = view.serviceByName(certificate.service, certificate.namespace)?.id
+    const words = state === 'expired' ? 'has expired' : state === 'expiring' ? 'expires soon' : 'cannot be obtained'
+    yield {
+      id: `certificate/${source}/${host}`,
+      kind: 'certificate',
+      severity: state === 'expired' || notAfter === undefined ? 'critical' : 'warning',
+      title: `The certificate for ${host} ${words}`,
+      detail,
+      remedy: source === 'acme' ? `mend the cause, then run skein certificate renew ${host}` : 'name a new secret in the route',
+      scope: namespaceOf(certificate),
+      ...(service && { service }),
+      sinceMs: state === 'expired' ? notAfter?.getTime() : undefined,
+    }
+  }
+}
+
+export function* findTransfers(facts: Facts): Generator<Found> {
+  const transfers = [...facts.view.transfers()]
+  for (const transfer of transfers) {
+    const isSuperseded = (later: Transfer): boolean =>
+      later.startedAtMs > transfer.startedAtMs &&
+      sharesName(later, transfer) &&
+      (transfer.kind === 'copy' ? later.kind === 'copy' && later.phase === 'done' : later.kind !== 'copy')
+    const problem = ofTransfer(facts, transfer)
+    if (problem !== undefined && !transfers.some(isSuperseded)) yield problem
+  }
+}
+
+function ofTransfer({ view, nowMs }: Facts, transfer: Transfer): Found | undefined {
+  const { kind, phase, names, from, to, reason, phaseAtMs, scheduledAtMs, task = '' } = transfer
+  const [name = ''] = names
+  const data = `${dataWords(name)}${transfer.namespace === undefined ? '' : ` in namespace ${transfer.namespace}`}`
+  const common = { severity: 'warning', scope: namespaceOf(transfer), sinceMs: phaseAtMs, detail: reason } as const
+  if (scheduledAtMs !== undefined) {
+    const service = view.service(task.split('.')[0] ?? '')
+    if (phase !== 'failed' || service?.spec.backup === undefined) return undefined
+    const [newest] = copiesOf(view, name)
+    return {
+      ...common,
+      id: `copies/${name}`,
+      kind: 'copies',
+      title: `The scheduled copy of the ${data} has failed`,
+      detail: joined(
+        reason,
+        newest === undefined ? 'there is no copy' : `the newest copy is ${ageText(nowMs - newest.atMs)} old`,
+      ),
+      remedy: `mend that, then run skein volume copy ${shellName(name)}`,
+      service: service.id,
+    }
+  }
+  const volume = { ...common, id: `volume/${name}/${kind}`, kind: 'volume', remedy: 'see skein volume transfers' } as const
+  if (phase === 'failed' && nowMs - phaseAtMs < failedTransferMs)
+    return {
+      ...volume,
+      title: `The ${kind} of the ${data} to ${to.nodeName} has failed`,
+      remedy: 'mend that, and repeat the command',
+    }
+  const absent = [from, to].filter(({ node }) => view.node(node)?.state === 'down')
+  if (!isActive(transfer) || absent.length === 0) return undefined
+  const causes = absent.map(({ node }) => nodeProblemId(node))
+  return { ...volume, title: `The ${kind} of the ${data} to ${to.nodeName} waits`, sinceMs: undefined, causes }
+}
+
+/** Finds data whose copies are all out of reach. */
+export function* findVolumes({ view }: Facts): Generator<Found> {
+  const copied = new Set([...view.spares()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
+  for (const name of copied) {
+    const [home, copies] = [homeOf(view, name), copiesOf(view, name)]
+    const holders = copies.map((copy) => nodeOfSpare(view, copy))
+    if (home === undefined || copies.length === 0 || holders.some((node) => node !== undefined && node.state !== 'down')) continue
+    const scope = namespaceOfData(view, name)
+    yield {
+      id: `copies/${name}/away`,
+      kind: 'copies',
+      severity: 'warning',
+      title: `No copy of the ${dataWords(name)} can be reached`,
+      detail: `the copies are on ${listOf([...new Set(copies.map(({ nodeName }) => nodeName))])}`,
+      remedy: `run skein volume copy ${shellName(name)}`,
+      scope,
+      causes: holders.flatMap((node) => (node === undefined ? [] : nodeProblemId(node.id))),
+    }
+  }
+}
+
+/** One entry for each namespace whose images and files are lost, and one for each with single copies. */
+export function* findBlobs({ view }: Facts): Generator<Found> {
+  if (view.blobCount() === 0) return
+  const shelves = shelvesOf(view)
+  const groups = new Map<string, { readonly isLost: boolean; readonly uses: [BlobUse, ...BlobUse[]] }>()
+  for (const use of blobUses(view)) {
+    const copies = liveHolders(view, use.blob).length
+    if (copies > 1 || (copies === 1 && takersOf(view, use.blob, shelves).length === 0)) continue
+    const id = `blobs/${namespaceOf(use.blob)}/${copies === 0 ? 'lost' : 'single'}`
+    if (!groups.get(id)?.uses.push(use)) groups.set(id, { isLost: copies === 0, uses: [use] })
+  }
+  for (const [id, { isLost, uses }] of groups) {
+    const { blob } = uses[0]
+    const holders = new Set(uses.flatMap((each) => each.blob.holders))
+    yield {
+      id,
+      kind: 'copies',
+      severity: 'warning',
+      title: `${isLost ? 'No node that is up holds' : 'Only one node holds'} some of the stored images and files`,
+      detail: listOf(wordsOfUses(uses)),
+      remedy: isLost
+        ? 'bring back the nodes that are down, or deploy or push again'
+        : "the leader's log says why no second copy follows",
+      scope: namespaceOf(blob),
+      graceMs: isLost ? 0 : secondCopyMs,
+      causes: [...holders].filter((node) => view.node(node)?.state === 'down').map(nodeProblemId),
+    }
+  }
+}

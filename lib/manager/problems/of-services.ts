@@ -1,0 +1,119 @@
+/** Finds the problems of services: of their rollouts, jobs, tasks and traffic. Pure. */
+
+import type { Service as Shown } from '../../contract/service-state.js'
+import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import { isOneOff } from '../../model/one-off.js'
+import { resolveDependency } from '../../model/order.js'
+import type { Service } from '../../model/service.js'
+import { presentService } from '../control/present.js'
+import { type Facts, type Found, joined } from './facts.js'
+import { ofTasks, tasksProblemId } from './of-tasks.js'
+import { ofAutoscaler, ofErrors } from './of-traffic.js'
+
+/** A rollout may lack room for a moment, while a stopped task ends. */
+const stuckMs = 10_000
+/** A dependency counts as stuck while its new task has no node yet. */
+const gateMs = 3_000
+
+/** @param nodes The problems of nodes, by node id. */
+export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): Generator<Found> {
+  for (const service of facts.view.services()) {
+    // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the gate of its service.
+    if (isOneOff(service.spec)) continue
+    const shown = presentService(facts.view, service)
+    const rollout = ofRollout(facts, service, shown)
+    const mayHaveTasks = shown.job === undefined ? shown.desired > 0 : shown.job.state === 'running'
+    const tasks = mayHaveTasks ? ofTasks(facts, service, shown, nodes) : undefined
+    const isFromRollout = rollout !== undefined && shown.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
+    const found = [rollout, tasks && isFromRollout ? { ...tasks, causes: [rollout.id] } : tasks]
+    const others = [
+      ofJob(service, shown),
+      ofNoNode(service, shown),
+      ofErrors(facts, service, nodes),
+      ofAutoscaler(service, nodes),
+    ]
+    for (const each of [...found, ...others]) if (each !== undefined) yield each
+  }
+}
+
+function about(service: Service, kind: 'rollout' | 'job' | 'tasks') {
+  return { id: `${kind}/${service.id}`, kind, severity: 'warning', scope: namespaceOf(service), service: service.id } as const
+}
+
+function ofRollout(
+  { view, nowMs }: Facts,
+  service: Service,
+  { name, rollout: shown, gate, why = '', running }: Shown,
+): Found | undefined {
+  const [common, subject, { rollout }] = [about(service, 'rollout'), qualifiedName(service, name), service]
+  const look = (task: string | undefined): string =>
+    task === undefined ? `see skein service ps ${name}` : `read the output with skein task logs ${task}`
+  if (gate !== undefined && gate.state !== 'waiting') {
+    const ahead = (service.spec.dependsOn ?? []).flatMap((each) => {
+      const other = view.serviceByName(resolveDependency(each).service, service.namespace)
+      return other !== undefined && why.split(/[ ,:]+/).includes(other.spec.name) ? other.id : []
+    })
+    return {
+      ...common,
+      ...(running === 0 && service.spec.mode?.job === undefined && { severity: 'critical' }),
+      title: `${running === 0 ? subject : `The new version of ${subject}`} cannot start`,
+      detail: why,
+      remedy: `${look(gate.failedTask)}; mend the cause, and deploy again`,
+      graceMs: gate.state === 'stuck' ? gateMs : 0,
+      causes: ahead.flatMap((id) => [tasksProblemId(id), `job/${id}`, `rollout/${id}`]),
+    }
+  }
+  if (rollout === undefined || shown === undefined) return undefined
+  const { phase, rollback, stuckSinceMs, phaseAtMs: sinceMs } = rollout
+  const failed = { ...common, detail: shown.reason, sinceMs }
+  if (phase === 'paused') {
+    const remedy = `${look(rollout.failedTask)}; then deploy a mended version, or run skein service rollback ${name}`
+    return rollout.isPausedByRequest
+      ? undefined
+      : { ...failed, title: `The rollout of ${subject} has failed and is paused`, remedy }
+  }
+  if (rollback?.failure !== undefined && !rollout.isDismissed) {
+    const title = `The update of ${subject} failed, and ${phase === 'rolled-back' ? 'was' : 'is being'} rolled back`
+    return { ...failed, title, remedy: `${look(rollout.failedTask)}; the next deploy or scale of ${name} clears this` }
+  }
+  if (stuckSinceMs === undefined || nowMs - stuckSinceMs < stuckMs || shown.endedAt !== undefined) return undefined
+  const remedy = `see skein rollout status ${name}; skein rollout abort ${name} returns to the last good version`
+  return { ...failed, sinceMs: stuckSinceMs, title: `The rollout of ${subject} is stuck`, remedy }
+}
+
+/** A failure stays until a later run succeeds. */
+function ofJob(service: Service, { name, job, gate, why }: Shown): Found | undefined {
+  if (job === undefined || gate?.state === 'failed') return undefined
+  const [common, subject, { runs = [], skipped }] = [about(service, 'job'), qualifiedName(service, name), service]
+  const failures = runs
+    .slice(runs.findLastIndex(({ state }) => state === 'succeeded') + 1)
+    .filter(({ state }) => state === 'failed' || state === 'timed-out')
+  const newest = runs.at(-1)
+  if (
+    job.state === 'running' &&
+    skipped &&
+    newest?.state === 'running' &&
+    skipped.toMs > (newest.scheduledForMs ?? newest.startedAtMs)
+  ) {
+    const remedy = `see skein service logs ${name}; mode.deadlineMs ends a run that hangs`
+    return { ...common, title: `Job ${subject} misses its schedule`, detail: skipped.why, remedy }
+  }
+  if (job.state === 'succeeded' || (job.state !== 'failed' && failures.length === 0)) return undefined
+  return {
+    ...common,
+    title: `Job ${subject} has failed${failures.length > 1 ? ` ${failures.length} times in a row` : ''}`,
+    detail: joined(
+      (job.state === 'failed' && why) || failures.at(-1)?.why,
+      job.lastSuccessAt && `it last succeeded at ${job.lastSuccessAt.toISOString()}`,
+    ),
+    remedy: `read its output with skein service logs ${name}; skein job run ${name} tries again`,
+    sinceMs: failures[0]?.endedAtMs,
+  }
+}
+
+/** A global service that suits no node asks for no task. */
+function ofNoNode(service: Service, { name, desired, gate, job, why }: Shown): Found | undefined {
+  if (desired > 0 || why === undefined || gate !== undefined || job !== undefined || service.spec.autoscale) return undefined
+  const title = `${qualifiedName(service, name)} runs on no node`
+  return { ...about(service, 'tasks'), title, detail: why, remedy: 'add a node that suits it, or change its placement' }
+}

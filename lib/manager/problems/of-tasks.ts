@@ -1,0 +1,111 @@
+/** Finds the one problem of a service whose tasks do not all work. Pure. */
+
+import type { Service as Shown } from '../../contract/service-state.js'
+import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import { keptNodeMessage } from '../../model/node.js'
+import type { Service } from '../../model/service.js'
+import { taskId } from '../../model/task.js'
+import { activeTransferOf } from '../../store/nouns/transfer/queries.js'
+import { boundVolumesOfTask } from '../../store/nouns/volume/queries.js'
+import { copyNote, homesNote } from '../volumes/homes-note.js'
+import { counted, type Facts, type Found, joined, nodeProblemId } from './facts.js'
+import { type SlotTrouble, troubleKinds, troublesOf } from './slot-troubles.js'
+
+/** How long tasks may start, while none serves and while others serve. The first is below the 10 s after which clients' failures need a cause. */
+const startMs = { alone: 5_000, beside: 120_000 } as const
+/** The scheduler's first reason may pass at once, as when the task before still holds a port. */
+const placeMs = 1_000
+
+export function tasksProblemId(service: string): string {
+  return `tasks/${service}`
+}
+
+/** @param nodes The problems of nodes, by node id. */
+export function ofTasks(facts: Facts, service: Service, shown: Shown, nodes: ReadonlyMap<string, Found>): Found | undefined {
+  const { view, nowMs } = facts
+  const { desired, name } = shown
+  const { troubles, finished } = troublesOf(facts, service, (node) => nodes.has(node))
+  const isJob = shown.job !== undefined
+  const away = awayTasks(facts, service, nodes)
+  const unready = troubles.filter(({ kind }) => kind === 'unhealthy').length
+  const running = [...view.runningOfService(service.id).values()].reduce((sum, count) => sum + count, 0) - away.count
+  const isShort = isJob || running + finished < desired
+  const isOut = !isJob && desired > finished && running + away.mayServe <= shown.running - (shown.ready ?? shown.running)
+  const counts = ({ kind, sinceMs = nowMs, task }: SlotTrouble): boolean => {
+    if (kind === 'unhealthy' || kind === 'looping') return true
+    if (kind === 'pending' && nowMs - sinceMs >= placeMs && facts.waitsFor(task) !== undefined) return isShort
+    if (kind === 'pending' || kind === 'starting') return isShort && nowMs - sinceMs >= (isOut ? startMs.alone : startMs.beside)
+    return isShort
+  }
+  const order = ({ kind }: SlotTrouble): number => troubleKinds.indexOf(kind)
+  const worst = troubles.sort((a, b) => order(a) - order(b)).find(counts)
+  const isAway = away.count > 0 && running < desired
+  if (worst === undefined && !isAway) return undefined
+  const isOfNodes = worst === undefined || worst.kind === 'node'
+  const causes = [...new Set([...(worst?.node === undefined ? [] : [worst.node]), ...away.nodes])]
+  const subject = qualifiedName(service, name)
+  const title = isJob
+    ? `Job ${subject} does not get on`
+    : worst?.kind === 'looping' || (worst?.kind === 'failing' && !isShort)
+      ? `${subject} keeps crashing`
+      : `${subject} runs ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${shown.ready === undefined ? 'healthy' : 'ready'}`}`
+  const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(facts, name, worst)
+  const isLoopOfAll = troubles.filter(({ kind }) => kind === 'looping').length >= running
+  return {
+    id: tasksProblemId(service.id),
+    kind: isJob ? 'job' : worst?.kind === 'data' ? 'volume' : 'tasks',
+    severity: isOut || (worst?.kind === 'looping' && isLoopOfAll && !isJob) ? 'critical' : 'warning',
+    title,
+    detail: joined(reason, ...causes.slice(0, 3).map((node) => nodes.get(node)?.title)),
+    remedy: ways || (isOfNodes ? "the cluster's admin can bring the node back; its tasks move if it stays away" : remedy),
+    scope: namespaceOf(service),
+    service: service.id,
+    sinceMs: worst === undefined ? nodes.get(causes[0] ?? '')?.sinceMs : worst.sinceMs,
+    ...(isOfNodes && { causes: causes.map(nodeProblemId) }),
+    asEffect: isOfNodes ? `${title}${ways && ` (${ways})`}` : `${title}: ${reason}`,
+  }
+}
+
+/** The tasks that are on record as running on nodes that do not answer. `mayServe` counts those that are not known to be gone. */
+function awayTasks({ view, isSilent }: Facts, { id }: Service, troubled: ReadonlyMap<string, Found>) {
+  const away = { count: 0, mayServe: 0, nodes: [] as string[] }
+  if (troubled.size === 0) return away
+  for (const [at, count] of view.runningOfService(id)) {
+    const node = troubled.has(at) ? view.node(at) : undefined
+    if (node === undefined || (node.state === 'ready' && !isSilent(node))) continue
+    away.count += count
+    if (node.state !== 'down' || node.message === keptNodeMessage) away.mayServe += count
+    away.nodes.push(at)
+  }
+  away.nodes.sort()
+  return away
+}
+
+/** `ways` are the ways out for a task that cannot reach its data. */
+function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
+  const { view, nowMs } = facts
+  const name = `${service}.${task.slot}`
+  const where = task.node === undefined ? '' : ` on ${view.node(task.node)?.name ?? task.node}`
+  const logs = `read its output with skein task logs ${taskId(task)}`
+  if (kind === 'exhausted') {
+    const remedy = `${logs}; mend the cause, then run skein service restart ${service}`
+    return { reason: `${name} failed${where} and is not restarted: ${task.message}`, remedy, ways: '' }
+  }
+  if (kind === 'failing' || kind === 'looping')
+    return {
+      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : 'ended'}${where}: ${task.message}`,
+      remedy: logs,
+      ways: '',
+    }
+  if (kind === 'unhealthy') return { reason: `${name}${where}: ${task.message}`, remedy: logs, ways: '' }
+  const transfer = activeTransferOf(view, boundVolumesOfTask(view, task))
+  const why =
+    transfer === undefined || transfer.kind === 'copy'
+      ? (facts.waitsFor(task) ?? task.message)
+      : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is under way`
+  const notes = (task.observed === 'pending' ? homesNote(view, task, why) : '') + copyNote(view, task, nowMs)
+  const reason = `${name} is ${task.observed}${where}${why === task.observed || why === '' ? '' : `: ${why}`}`
+  const remedy =
+    kind === 'pending' ? `add a node, or change what it asks for; skein task why ${name} has more` : `see skein task why ${name}`
+  return { reason, remedy, ways: notes.slice('; '.length) }
+}

@@ -1,0 +1,87 @@
+/** Says why slots of a service have no working task. It reads the census, and never the steady slots without a failure. Pure. */
+
+import { isFailing } from '../../model/health.js'
+import type { Service } from '../../model/service.js'
+import { endedWithNode, isTerminal, ranAtMostMs, rank, type Task, wasDisplaced } from '../../model/task.js'
+import { waitsForData } from '../../model/volume.js'
+import { isCurrent, isSuspended, slotEnd } from '../../orchestrator/index.js'
+import { homesOfTask } from '../../store/nouns/volume/queries.js'
+import type { Facts } from './facts.js'
+
+/** The most telling first. `looping`: the task runs now, but its last attempts have crashed. `node`: a node is the cause. */
+export const troubleKinds = ['exhausted', 'failing', 'data', 'unhealthy', 'looping', 'pending', 'node', 'starting'] as const
+
+export interface SlotTrouble {
+  readonly kind: (typeof troubleKinds)[number]
+  /** The attempt that shows the reason. */
+  readonly task: Task
+  readonly sinceMs?: number
+  /** For the kind `node`. */
+  readonly node?: string
+}
+
+/** Bounds the work for one service. Slots with a recent failure come first, so that a mass start hides none. */
+const slotsMax = 1_000
+/** Crashes that lie further apart are no loop. */
+const loopMs = 600_000
+/** A task in a loop counts as recovered once it has run this much longer than twice its last attempt. */
+const recoveredMs = 10_000
+
+/** @param isTroubled Whether a node has a problem of its own. */
+export function troublesOf(facts: Facts, service: Service, isTroubled: (node: string) => boolean) {
+  const { failures, unsteady } = facts.view.census(service.id)
+  const slots = new Set<number>()
+  for (const { slot, observedAtMs } of failures)
+    if (facts.nowMs - observedAtMs < loopMs && slots.add(slot).size >= slotsMax) break
+  for (const slot of unsteady) if (slots.add(slot).size >= 2 * slotsMax) break
+  const all = [...slots].sort((a, b) => a - b).map((slot) => ofSlot(facts, service, slot, isTroubled))
+  return { troubles: all.filter((each) => typeof each === 'object'), finished: all.filter((each) => each === 'finished').length }
+}
+
+function ofSlot(
+  { view, nowMs }: Facts,
+  service: Service,
+  slot: number,
+  isTroubled: (node: string) => boolean,
+): SlotTrouble | 'finished' | undefined {
+  const tasks = [...view.tasksOfSlot(service.id, slot)]
+  const live = tasks.filter(({ observed, desired }) => !isTerminal(observed) && rank(desired) <= rank('running'))
+  const task = live.find(({ observed }) => observed === 'running') ?? live.at(-1) ?? tasks.at(-1)
+  if (task === undefined || task.desired === 'remove' || isSuspended(view, task)) return undefined
+  const isLive = live.length > 0
+  const earlier = tasks.filter(({ generation }) => generation < task.generation || (!isLive && generation === task.generation))
+  const crashes = earlier.slice(
+    earlier.findLastIndex(
+      (each) => !hasCrashed(each, service) || (each.specVersion !== task.specVersion && !isCurrent(view, each)),
+    ) + 1,
+  )
+  const [first, last] = [crashes[0], crashes.at(-1)]
+  if (isLive && task.observed === 'running') {
+    if (isTroubled(task.node ?? '')) return undefined
+    if (isFailing(task)) return { kind: 'unhealthy', task }
+    const isLoop = last !== undefined && crashes.filter(({ observed }) => observed !== 'rejected').length > 1
+    if (!isLoop || ranAtMostMs(last) >= loopMs || nowMs - task.observedAtMs > 2 * ranAtMostMs(last) + recoveredMs)
+      return undefined
+    return { kind: 'looping', task: last, ...(first && { sinceMs: first.observedAtMs }) }
+  }
+  const end = isLive ? undefined : slotEnd(view, service.id, slot)
+  if (end?.kind === 'finished') return 'finished'
+  if (end !== undefined) return { kind: 'exhausted', task: end.task, sinceMs: (first ?? end.task).observedAtMs }
+  const sinceMs = isLive ? task.createdAtMs : task.observedAtMs
+  const homes = task.node === undefined || !isLive ? homesOfTask(view, task).map(({ node }) => node) : []
+  const node = [task.node, earlier.at(-1)?.node, ...homes].find((each) => each !== undefined && isTroubled(each))
+  if (node !== undefined) return { kind: 'node', task, node, sinceMs }
+  if (waitsForData(task.message)) return { kind: 'data', task, sinceMs }
+  if (first !== undefined && last !== undefined && (task.observed !== 'pending' || task.desired === 'ready'))
+    return { kind: 'failing', task: last, sinceMs: first.observedAtMs }
+  // A task that completes and is restarted repeats on purpose.
+  if (earlier.at(-1)?.observed === 'complete' && task.desired === 'ready') return 'finished'
+  return { kind: task.observed === 'pending' ? 'pending' : 'starting', task, sinceMs }
+}
+
+/** True if an attempt ended through its own fault. A server has no reason to exit, even with 0. */
+function hasCrashed(attempt: Task, { spec }: Service): boolean {
+  if (wasDisplaced(attempt) || endedWithNode(attempt)) return false
+  const isServer = spec.mode?.job === undefined && (spec.ports?.length ?? 0) + (spec.routes?.length ?? 0) > 0
+  return attempt.observed === 'failed' || attempt.observed === 'rejected' || (isServer && attempt.observed === 'complete')
+}
