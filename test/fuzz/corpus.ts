@@ -1,9 +1,11 @@
 /** Valid messages for every decoder, as input for mutation. */
+
 import fc from 'fast-check'
 import type { NodeId } from '../../lib/base/ids.js'
 import { seededRandom } from '../../lib/base/random.js'
 import type { EndpointRow } from '../../lib/contract/peers/endpoint-rows.js'
 import type { LoadRow, TaskRow } from '../../lib/contract/peers/worker-rows.js'
+import { noTraffic, type UsageRow } from '../../lib/model/usage.js'
 import { encodeGossip, type GossipMessage } from '../../lib/overlay/gossip/messages.js'
 import { encodePacket, type SwimMessage } from '../../lib/overlay/swim/index.js'
 import { Handshake, type Self } from '../../lib/overlay/transport/handshake.js'
@@ -148,7 +150,8 @@ export const gossipRows: readonly Uint8Array[] = (
       wallMs: 1.79e12,
     },
     { serviceName: 'web', host: '10.0.0.1', ports: [80, 8080], state: 'draining' },
-  ] satisfies readonly (TaskRow | LoadRow | EndpointRow)[]
+    { cpus: { total: 0.5, tasks: 2 }, metricFault: 'none', traffic: { ...noTraffic, latencies: [3, 10] } },
+  ] satisfies readonly (TaskRow | LoadRow | EndpointRow | UsageRow)[]
 ).map((row) => encode(row))
 
 const gossipRow = { table: 'load', key: 'cpu', version: 4, value: new Uint8Array(9) }

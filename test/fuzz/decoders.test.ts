@@ -1,9 +1,11 @@
 // Every input from a peer, a disk or a user must decode or be refused with a SkeinError. Decoders must not throw anything else,
 // hang, or trust a claimed length. SKEIN_FUZZ_SEED repeats or varies a run.
+
 import t, { type Test } from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
 import { below, pick, type Random, seededRandom } from '../../lib/base/random.js'
 import { readEndpointRow } from '../../lib/contract/peers/endpoint-rows.js'
+import { readMeterRow, readUsageRow } from '../../lib/contract/peers/usage-rows.js'
 import { readLoadRow, readTaskRow } from '../../lib/contract/peers/worker-rows.js'
 import { decodeGossip, rowMaxBytes } from '../../lib/overlay/gossip/messages.js'
 import { decodePacket, encodePacket } from '../../lib/overlay/swim/index.js'
@@ -229,8 +231,8 @@ t.test('messages of gossip', (t) =>
   fuzz(t, { times: 20_000, codes: [badMessage], spoil: packedOf(corpus.gossipMessages), use: (input) => decodeGossip(input) }),
 )
 
-t.test('rows of gossip: tasks, load and endpoints', (t) => {
-  const readers: readonly Reader<unknown>[] = [readTaskRow, readLoadRow, readEndpointRow]
+t.test('rows of gossip: tasks, load, endpoints and usage', (t) => {
+  const readers: readonly Reader<unknown>[] = [readTaskRow, readLoadRow, readEndpointRow, readUsageRow, readMeterRow]
   return fuzz(t, {
     times: 6_000,
     codes: [badMessage],

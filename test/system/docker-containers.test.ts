@@ -181,6 +181,13 @@ t.test('limits on memory, processes and processor time hold, and stats show them
   const { items } = JSON.parse(String((await skein(['task', 'stats', '--format', 'json'])).stdout))
   t.match(items, [{ name: 'busy.1', nodeName: 'b', pids: 1, memoryLimitBytes: memoryBytes }, { name: 'full.1' }])
   t.ok(items[0].cpus > 0 && items[0].cpus < 0.5, `used ${items[0].cpus} cores`)
+  const usage = await eventually('the container is measured', async () =>
+    (await a.usage.get()).services.find(({ name, cpus }) => name === 'busy' && cpus),
+  )
+  t.ok(
+    Number(usage.cpus) < 0.5 && Number(usage.memoryBytes) > 0 && Number(usage.memoryBytes) < memoryBytes,
+    JSON.stringify(usage),
+  )
   await a.services.remove('busy')
 })
 

@@ -92,9 +92,8 @@ export class TaskMeter {
       const usage = await unit.usage?.()
       const [before, seconds, atMs] = [entry.cpu, amountOf(usage?.cpuSeconds), clock.now()]
       entry.cpu = seconds === undefined ? undefined : { seconds, atMs }
-      // The time of a process that has left the task is missing from the later reading.
-      const cpus =
-        before && seconds !== undefined ? Math.max(0, seconds - before.seconds) / ((atMs - before.atMs) / 1_000) : undefined
+      // The time falls when a process ends whose parent is outside the task. The rate is then negative, and counts as unknown.
+      const cpus = before && seconds !== undefined ? (seconds - before.seconds) / ((atMs - before.atMs) / 1_000) : undefined
       entry.resources = known({ cpus: amountOf(cpus), memoryBytes: amountOf(usage?.memoryBytes) })
     } catch {
       entry.resources = {} // the task has just ended, or its engine is away

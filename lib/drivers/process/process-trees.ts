@@ -58,6 +58,8 @@ export class ProcessTrees {
 
   delete(root: number): void {
     this.#roots.delete(root)
+    // Without tasks there are no scans, which would notice that a number has passed to another process.
+    if (this.#roots.size === 0) this.#seen.clear()
   }
 
   /** Memory is the sum of the resident sets, so pages that processes share count for each of them. */

@@ -154,7 +154,7 @@ async function historyOf(world: World, of: { service?: string; stack?: string; n
   const { usage, store } = world
   const request = { type: 'hour', ...subjectOf(world, of, context) } as const
   const [steps, own] = [usage.steps(), usage.hour(request)]
-  // This manager may have started within the hour. The other managers are trusted, so their answers have no schema.
+  // This manager may have started within the hour, or was cut off. The other managers are trusted, so their answers have no schema.
   const others = managersOf(store.view()).filter(
     ({ id }) => own.length < steps.length && id !== world.node && usage.isReported(id),
   )

@@ -153,12 +153,13 @@ export class UsageWatch {
     return this.steps().flatMap((step): HourEntry[] => {
       const seen = this.#seen.get(step)
       if (seen === undefined) return []
-      if (node !== undefined) return [[step, rounded(this.#nodes.get(node)?.get(step) ?? {})]]
       const all = parts.map(({ series, quietFromMs = Number.POSITIVE_INFINITY }) => ({
         ...((step + 1) * stepMs > quietFromMs && seen),
         ...series?.get(step),
       }))
-      return [[step, rounded(sumFigures(all))]]
+      const figures = node === undefined ? sumFigures(all) : (this.#nodes.get(node)?.get(step) ?? {})
+      // If this manager lacked the figures of some nodes, another manager may have had them.
+      return isEmpty(figures) && isEmpty(seen) ? [] : [[step, rounded(figures)]]
     })
   }
 
@@ -171,7 +172,9 @@ export class UsageWatch {
     if (this.#step() === step) return
     const nowMs = this.#world.clock.now()
     this.#open = { step: this.#step(), sinceMs: nowMs }
-    if (nowMs > sinceMs) this.#record(step, nowMs - sinceMs, nowMs)
+    // A manager that was stalled has received nothing meanwhile, and leaves a gap.
+    if (nowMs > sinceMs && nowMs - sinceMs < 2 * stepMs) this.#record(step, nowMs - sinceMs, nowMs)
+    else this.#board.takeIntegrals(nowMs)
   }
 
   /** Processor use and requests are means over the step. Memory is the value at its end. */
@@ -200,4 +203,8 @@ export class UsageWatch {
       })
     }
   }
+}
+
+function isEmpty(figures: Figures): boolean {
+  return Object.keys(figures).length === 0
 }
