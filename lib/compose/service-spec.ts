@@ -68,7 +68,7 @@ export function specOf(
       autoscale,
       placement: service.placement,
       restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? { when: 'none' as const } : undefined),
-      ports: portsOf(service, task, findings) ?? (autoscale && exposedPorts(service)),
+      ports: portsOf(service, task, findings),
       routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, middlewares, findings)),
       drainMs: given['x-skein-drain'],
       priority: deploy['x-skein-priority'],
@@ -183,12 +183,6 @@ function portsOf({ given, driver, field }: FileService, task: TaskTemplate, find
   if (!isFixed || replicas <= 1 || placement?.maxPerNode === 1) return ports
   const remedy = 'write `- published: 8080` and listen on $PORT, or set `deploy.placement.max_replicas_per_node: 1`'
   return report(at, `replicas on one node cannot listen on the same port; ${remedy}`, findings)
-}
-
-/** A container needs no declared port to be called by name. Autoscaling asks for one, as the sign that the service has clients. */
-function exposedPorts({ given: { expose = [] } }: FileService): readonly Port[] | undefined {
-  const targets = expose.flatMap((text) => /^(\d{1,5})(?:\/tcp)?$/.exec(text)?.[1] ?? [])
-  return unlessEmpty(targets.map((target) => ({ target: Number(target) })))
 }
 
 /** Reports templates that the nodes would not expand. */

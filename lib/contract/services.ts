@@ -215,6 +215,16 @@ export const serviceVerbs = {
     keyRole: 'deployer',
     level: 1,
   }),
+  /** Called by the node `ref`, at whose proxy a client waits for the service with this id. */
+  'services.wake': verb({
+    params: v.strictObject({ ref, service: ref }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'agents',
+    keyRole: 'none',
+    audit: 'refusals',
+    level: 5,
+  }),
   /** A worker only learns the endpoints of networks that its own tasks are on. */
   'services.endpoints': verb({
     params: byRef,

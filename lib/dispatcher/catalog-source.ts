@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Endpoint } from '../contract/networks.js'
-import { autoscaleDefaults } from '../model/autoscale.js'
+import { autoscaleDefaults, needsProxy } from '../model/autoscale.js'
 import type { CatalogService, CatalogTask, CatalogUpdate } from '../model/catalog.js'
 import { isContainer } from '../model/driver-abilities.js'
 import { isFailing, isUnready } from '../model/health.js'
@@ -129,7 +129,14 @@ function serviceEntryOf(view: View, id: string): CatalogService | undefined {
     ...(service && gaugeEntryOf(service)),
     ...(drainMs !== undefined && { drainMs }),
     ...(service && canaryEntryOf(service)),
+    ...(service && autoscaleEntryOf(service)),
   }
+}
+
+function autoscaleEntryOf({ spec: { autoscale }, autoscaled }: Service): Partial<CatalogService> {
+  if (autoscale === undefined || !needsProxy(autoscale)) return {}
+  const { min, wakeTimeoutMs = autoscaleDefaults.wakeTimeoutMs } = autoscale
+  return { isAlwaysProxied: true, ...(min === 0 && { wakeTimeoutMs }), ...(autoscaled?.replicas === 0 && { isAsleep: true }) }
 }
 
 function namesOf({ name, labels }: ResolvedServiceSpec): Pick<CatalogService, 'name' | 'stack'> {

@@ -26,8 +26,12 @@ export function lineOf(message: GatewayRequest | GatewayReply): string {
   return `${JSON.stringify(message)}\n`
 }
 
-/** Leaves the socket paused after the line. @throws {Error} if the line is late, too long or no JSON */
-export async function readLine(socket: Socket): Promise<unknown> {
+/**
+ * Leaves the socket paused after the line.
+ * @param wakeMs Further time, in which the proxy may wait for a sleeping service.
+ * @throws {Error} if the line is late, too long or no JSON
+ */
+export async function readLine(socket: Socket, wakeMs = 0): Promise<unknown> {
   let bytes = Buffer.alloc(0)
   await new Promise<void>((resolve) => {
     const done = (): void => {
@@ -39,7 +43,7 @@ export async function readLine(socket: Socket): Promise<unknown> {
       bytes = Buffer.concat([bytes, chunk])
       if (bytes.includes('\n') || bytes.length > lineBytesMax) done()
     }
-    const timer = setTimeout(done, lineMs)
+    const timer = setTimeout(done, lineMs + wakeMs)
     socket.on('data', take).on('end', done).on('close', done).resume()
   })
   const end = bytes.indexOf('\n')

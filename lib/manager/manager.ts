@@ -29,6 +29,7 @@ import { foundingOps } from './joining/founding-ops.js'
 import { addressesFor, joinStringFor } from './joining/invite.js'
 import { JoinServer } from './joining/join-server.js'
 import { KeyLinks } from './joining/key-links.js'
+import { Autoscaler } from './keepers/autoscaler.js'
 import { CanaryWatch } from './keepers/canary-watch.js'
 import { EphemeralKeeper } from './keepers/ephemeral-keeper.js'
 import { EventRecorder } from './keepers/event-recorder.js'
@@ -519,6 +520,7 @@ export class Manager {
       { name: 'reconciler', start: () => this.#startReconciler(reconciler), stop: () => reconciler.stop() },
       roles,
       canaries,
+      new Autoscaler({ store: this.store, clock, logger, proxies: this.#proxies, usage: this.usage }),
       new KeyExpiry({ store: this.store, clock, logger }),
       new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
       new LevelKeeper({ store: this.store, clock, logger, expect: this.#o.expect }),

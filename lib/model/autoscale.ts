@@ -56,6 +56,8 @@ export interface Autoscaled {
   /** When the count was last changed, and why. */
   readonly atMs: number
   readonly reason: string
+  /** That change followed a rising load. */
+  readonly hasGrown?: boolean
   readonly obstacle?: ScalingObstacle
 }
 

@@ -22,6 +22,11 @@ export interface CatalogService extends InNamespace {
   readonly routes?: readonly ResolvedRoute[]
   readonly drainMs?: number
   readonly gauge?: GaugeSource
+  /** The service scales on requests or to zero, so no connection may bypass the proxy. */
+  readonly isAlwaysProxied?: true
+  /** Set if the service may sleep: how long a client waits for a task. */
+  readonly wakeTimeoutMs?: number
+  readonly isAsleep?: true
   /** Set while a canary holds the service's rollout back. */
   readonly canary?: {
     /** Absent if canaries are chosen like any other task. */

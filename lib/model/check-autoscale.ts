@@ -2,7 +2,7 @@
 
 import { type Autoscale, type AutoscaleMetric, hasTarget, needsProxy } from './autoscale.js'
 import { modeName } from './mode.js'
-import { isReachable } from './port.js'
+import { hasOwnAddress, isReachable } from './port.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import { invalid } from './validate.js'
 import { dataOf } from './volume.js'
@@ -35,10 +35,13 @@ export function checkAutoscale({ autoscale, mode, availability }: ServiceSpec, r
   refuseBudget(autoscale, availability?.minRunning ?? 0)
 }
 
-function refuseUnproxied({ min, requestsPerSecond }: Autoscale, { ports = [] }: ResolvedServiceSpec): void {
+function refuseUnproxied({ min, requestsPerSecond, metric }: Autoscale, { ports = [], task }: ResolvedServiceSpec): void {
   const [path, got] = min === 0 ? ['autoscale.min', min] : ['autoscale.requestsPerSecond', requestsPerSecond]
   const lack = min === 0 ? 'is 0, and nothing could wake the service' : 'counts the requests that pass the proxy'
-  if (ports.length === 0)
+  // A container is called by name on any port. With only a gauge, it most likely fetches its work, and would never be woken.
+  const hasName =
+    hasOwnAddress(task) && task.container?.networkMode !== 'none' && (metric === undefined || requestsPerSecond !== undefined)
+  if (ports.length === 0 && !hasName)
     throw invalid(path, `${lack}: it has no route and no port; add one${min === 0 ? ', or raise min' : ''}`, got)
   const direct = ports.find(({ mode, published }) => mode === 'host' && published !== undefined)
   if (direct === undefined) return

@@ -6,6 +6,9 @@
  * Source: Docker Swarm's orchestrators, restart supervisor, enforcer and reaper, as functions instead of loops with timers in memory.
  * @module
  */
+export { type Decision, decideCount, type History } from './autoscale/decide.js'
+export type { Load } from './autoscale/recommend.js'
+export { countOp, scalableOf, wakeOps, whyNoWaking } from './autoscale/scalable.js'
 export { planEnforcement } from './enforcer.js'
 export { fencedAfterMs, type Silence } from './fencing.js'
 export { gateOf } from './gate.js'

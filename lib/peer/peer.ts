@@ -192,7 +192,11 @@ class RunningPeer implements Peer {
       { name: 'certificate renewal', start: () => state.keyWork?.keepCertificate() },
       { name: 'early control file', start: () => startControlFileEarly(state) },
       // A kept proxy needs its peer for new tunnels, also while there is no leader.
-      { name: 'ingress', start: () => startIngress(state, () => this.#keepsTraffic), stop: () => state.ingress?.stop() },
+      {
+        name: 'ingress',
+        start: () => startIngress(state, this.#caller, () => this.#keepsTraffic),
+        stop: () => state.ingress?.stop(),
+      },
       { name: 'leader', start: () => state.roles?.part?.usable },
       {
         name: 'agent',

@@ -42,7 +42,8 @@ t.test('the demo passes all its checks', { timeout: 180_000 }, async (t) => {
   const result = JSON.parse(out) as { checks: { passed: number; failed: number }; ms: Record<string, number> }
   t.equal(result.checks.failed, 0)
   t.match(words, /a rolling update replaces every task \(0 of \d+ requests failed\)/)
-  t.ok(result.checks.passed >= 14, 'every step was checked')
+  t.match(words, /grow to 5 by itself \(0 of \d+ requests failed\).*the next request wakes it/s)
+  t.ok(result.checks.passed >= 17, 'every step was checked')
   for (const name of figures) t.type(result.ms[name], 'number', name)
   t.same(readdirSync(temporary), [], 'no directory is left')
 })

@@ -19,7 +19,7 @@ const [viewer, coordinator, deployer, admin] = keyRoles
 /** The table of docs/guides/access.md, written down apart from the declarations. The first match counts. */
 const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s admin' | 'no key'])[] = [
   [
-    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|files\.report|blobs\.locate|access\.used|audit\.report|webhook\.alarm)$/,
+    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|files\.report|services\.wake|blobs\.locate|access\.used|audit\.report|webhook\.alarm)$/,
     'no key',
   ],
   [/^(volumes\.evacuate|blobs\.check)$/, 'the cluster’s admin'],

@@ -138,3 +138,7 @@ t.test('a task that started early after failed pulls passes no delay on to its r
   const steps = parseSteps('reinstall leader + 0s registry-away 30s; restart-peer cache stop-tasks')
   t.equal((await simulate({ seed: 4562, steps })).broken, undefined)
 })
+
+t.test('a service grows, sleeps and is woken, also by a new leader', async (t) => {
+  for (const year of ['autoscale', 'autoscale + 5s power-cut leader 20s']) t.equal(await promiseBrokenBy(year), undefined, year)
+})

@@ -38,6 +38,8 @@ export type Change =
   /** Deploys a good version, pauses its rollout for `seconds`, and resumes it. */
   | { readonly kind: 'pause'; readonly seconds: number }
   | { readonly kind: 'scale'; readonly replicas: number }
+  /** A service beside the shop grows with its visitors, sleeps without them, and is woken. */
+  | { readonly kind: 'autoscale' }
   /** The host is activated again `seconds` after the drain has ended. */
   | { readonly kind: 'drain'; readonly host: Target; readonly seconds: number }
   /** The data goes to the next host. */
@@ -96,6 +98,7 @@ const changeWords = {
   'change-files': {},
   pause: { seconds },
   scale: { replicas: count },
+  autoscale: {},
   drain: { host: targets, seconds },
   move: { service: ['db', 'cache'] },
   'restore-copy': {},

@@ -43,7 +43,10 @@ const changes: readonly Card<Change>[] = [
   () => ({ kind: 'rollback' }),
   (dice) => ({ kind: dice.isOdd ? 'change-files' : 'stack-rollback' }),
   (dice) => ({ kind: 'pause', seconds: 1 + dice.below(10) }),
-  (dice) => ({ kind: 'scale', replicas: 2 + dice.below(3) }),
+  (dice) => {
+    const thrown = dice.below(6)
+    return thrown < 3 ? { kind: 'scale', replicas: 2 + thrown } : { kind: 'autoscale' }
+  },
   (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outage(dice) }),
   (dice) => ({ kind: 'move', service: dice.pick(['db', 'cache']) }),
   () => ({ kind: 'restore-copy' }),

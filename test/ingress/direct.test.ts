@@ -9,6 +9,14 @@ import type { CatalogService, CatalogTask } from '../../lib/model/catalog.js'
 const db: CatalogService = { id: 'db', name: 'db', networks: [], ports: [] }
 const local: LocalTask = { service: 'db', ports: [], ownHost: '10.0.0.2' }
 
+await t.test('a service that scales on requests or to zero is never direct', async (t) => {
+  const catalog = new Catalog()
+  const tasks = [{ id: 'one', service: 'db', node: 'n', address: '', state: 'ready' as const }]
+  catalog.apply({ isComplete: true, services: [{ ...db, isAlwaysProxied: true }], tasks, removed: [] })
+  const world = { catalog, balancer: new Balancer(catalog, () => 0), local: { all: new Map([['one', local]]) } }
+  t.equal(directTaskOf({ ...world, dialer: { holds: { has: () => false } } }, 'db'), undefined)
+})
+
 await t.test("only a service's only task is direct, and only while it is local and takes traffic", async (t) => {
   const decide = (entries: readonly Partial<CatalogTask>[], own: Partial<LocalTask> = {}, isHeld = false) => {
     const catalog = new Catalog()

@@ -104,12 +104,22 @@ const beforeLeases: readonly Op[] = [
   { op: 'events.add', events: [{ kind: 'task', action: 'failed', name: 'web.2', detail: 'no', lines: ['a'] }] },
 ]
 
-const lease = `n.${beforeLeases.length + 1}`
-const opened = beforeLeases.length + 18
+const lease = `n.${beforeLeases.length + 3}`
+const opened = beforeLeases.length + 20
 
 /** Each operation is one command at the next index, from 1. */
 export const history: readonly Op[] = [
   ...beforeLeases,
+  { op: 'service.create', id: 'service00009', spec: { name: 'auto', task: { image: 'app' }, autoscale: { min: 0, max: 3 } } },
+  {
+    op: 'service.autoscaled',
+    id: 'service00009',
+    version: beforeLeases.length + 1,
+    from: 1,
+    to: 3,
+    reason: 'busy',
+    obstacle: { kind: 'max', text: 'full' },
+  },
   { op: 'lease.open', wallMs, nonce: 'n', node: m, epoch: 1, address: '', ttlMs: 5_000 },
   { op: 'claim.ask', wallMs, ticket: 't1', lease, name: 'nightly', kind: 'schedule', ifFree: false, timetable },
   { op: 'claim.ask', wallMs, ticket: 't2', lease, name: 'lock', kind: 'lock', ifFree: true },

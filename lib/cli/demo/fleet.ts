@@ -78,8 +78,8 @@ export class Fleet implements AsyncDisposable {
   }
 
   /** Starts the peer and waits until it is ready. Without `joinString` it resumes from its directory or founds a cluster. */
-  async start(peer: DemoPeer, joinString?: string): Promise<Ready> {
-    const args = [this.#program, 'up', '--dir', peer.dir, '--name', peer.name, '--invite', '--format', 'json']
+  async start(peer: DemoPeer, joinString?: string, flags: readonly string[] = []): Promise<Ready> {
+    const args = [this.#program, 'up', '--dir', peer.dir, '--name', peer.name, '--invite', '--format', 'json', ...flags]
     if (joinString !== undefined) args.push('--join', joinString)
     // A session of its own: Ctrl-C in the terminal reaches only the demo, which then stops the peers in order.
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], detached: true })

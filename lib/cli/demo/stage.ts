@@ -28,4 +28,6 @@ export interface StoryTimes {
   scaledDown?: number
   updated?: number
   rolledBack?: number
+  autoscaled?: number
+  woken?: number
 }

@@ -3,6 +3,7 @@ import { connect } from '../../client/connect.js'
 import { loadStack } from '../../compose/index.js'
 import type { Cluster } from '../../contract/cluster.js'
 import { packageFile } from '../package-files.js'
+import { playAutoscaling } from './autoscaling.js'
 import { Fleet } from './fleet.js'
 import { allAnswer, clientUrl, clientUrlOf, leaderOf, running, since, until } from './observe.js'
 import { playRollouts } from './rollouts.js'
@@ -195,6 +196,7 @@ async function playOn(
     return await allAnswer(cluster)
   })
   await playRollouts({ fleet, cluster, ms, check }, 3)
+  await playAutoscaling({ fleet, cluster, ms, check }, traffic)
   await check('every acknowledged write is there', async () => {
     for (const key of acknowledged.keys()) {
       if ((await cluster.kv.get(key)) === undefined) return `${key} was acknowledged and is gone`

@@ -13,7 +13,10 @@ import { type Outlook, outlookOfService } from './outlook.js'
  */
 export function outlookWithoutHomeless(service: Service, tasks: readonly Task[]): Outlook {
   const { rollout, desired, previous } = service
-  const wasSkipped = hasEnded(rollout) && previous !== undefined && (givenReplicas(previous) ?? desired) >= desired
+  // The caller has not asked for the slots that autoscaling adds.
+  const isAutoscaled = service.spec.autoscale !== undefined
+  const wasSkipped =
+    hasEnded(rollout) && previous !== undefined && (isAutoscaled || (givenReplicas(previous) ?? desired) >= desired)
   const homeless = slotsWhere(tasks, (ofSlot) => {
     const { observed, why = '' } = ofSlot.at(-1) ?? {}
     if (observed !== 'pending' || why === waitingMessage || why.includes('not heard of yet')) return false

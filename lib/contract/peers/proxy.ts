@@ -9,11 +9,15 @@ export type ProxyRequest =
   | { readonly type: 'listener'; readonly port: number; readonly scheme: 'http' | 'https'; readonly service?: string }
   /** Asks for the requests that the node has counted for canaries. */
   | { readonly type: 'canaries' }
+  /** Asks for how long these services, by id, have had no request and no open connection. */
+  | { readonly type: 'idle'; readonly services: readonly string[] }
   /** Asks whether a local task accepts connections. */
   | { readonly type: 'probe'; readonly task: string; readonly port: TaskPort }
 
 export interface ProxyAnswer {
   readonly canaries?: readonly CanaryReport[] | undefined
+  /** In the order of the request's services. */
+  readonly idleMs?: readonly number[] | undefined
   readonly problem?: string | undefined
   /** The node's addresses at which the listener is reached. */
   readonly addresses?: readonly string[] | undefined

@@ -96,7 +96,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
     if (service !== undefined) {
       const isMain = number === 80 && !service.ports.some(({ target }) => target === 80)
       const port = (isMain ? portByName(service, undefined) : undefined) ?? portByNumber(service, 'tcp', number)
-      return this.pool.take(destinationAt(service, port))
+      return this.pool.take(destinationAt(service, port), service.wakeTimeoutMs)
     }
     const listed = this.#world.listed(host)
     return listed.length === 0 ? undefined : connectToAny(this.#eligible(listed).flatMap((each) => addressOf(each, number) ?? []))

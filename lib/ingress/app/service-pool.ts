@@ -47,11 +47,11 @@ export class ServicePool {
   }
 
   /** The socket returns to the pool when it emits `free`, as with Node's own agent. @throws {Error} if no task accepts */
-  async take(to: Destination): Promise<Socket> {
+  async take(to: Destination, wakeMs?: number): Promise<Socket> {
     const { balancer, clock } = this.#world
     const preferred = balancer.pick(to, clock.now())?.id
     const idle = [...(this.#idle.get(keyOf(preferred, to)) ?? [])].findLast(({ socket }) => socket.writable)
-    const connection = idle ?? (await this.#connect(to, preferred))
+    const connection = idle ?? (await this.#connect(to, preferred, wakeMs))
     if (idle !== undefined) this.#count(idle.task)
     this.#unlist(connection)
     this.#setBusy(connection, 'busy')
@@ -80,7 +80,7 @@ export class ServicePool {
     this.#uncounted.set(task, (this.#uncounted.get(task) ?? 0) + 1)
   }
 
-  async #connect(to: Destination, preferred: string | undefined): Promise<Connection> {
+  async #connect(to: Destination, preferred: string | undefined, wakeMs: number | undefined): Promise<Connection> {
     const { balancer, clock, openGateway } = this.#world
     const { port, token } = await openGateway()
     const socket = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', ignore)
@@ -88,7 +88,7 @@ export class ServicePool {
     this.#opening.add(left)
     try {
       socket.write(lineOf({ token, to, preferred }))
-      const reply = (await readLine(socket)) as GatewayReply
+      const reply = (await readLine(socket, wakeMs)) as GatewayReply
       if ('why' in reply) throw new Error(reply.why)
       const { task } = reply
       if (preferred !== undefined && task !== preferred) balancer.avoid(preferred, clock.now() + avoidMs)

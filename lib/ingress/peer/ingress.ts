@@ -38,6 +38,8 @@ export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
   keepsContainers(): boolean
   /** The host:port that this peer advertises. */
   address(): string
+  /** Asks the leader to wake a service, by id. */
+  wake(service: string): Promise<void>
   /** Where the access logs are kept. Undefined: in memory. */
   readonly accessLogDir?: string | undefined
   readonly options: {
@@ -210,6 +212,9 @@ export class Ingress implements TaskTraffic {
 
   /** Handles `agent.proxy`, which only managers may call. */
   async answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
+    // A retired proxy may hold connections too, and a node without a proxy needs none for this answer.
+    if (request.type === 'idle')
+      return leastIdle(request, await Promise.all([...this.#started].map((proxy) => proxy.call('answerLeader', request))))
     if (this.catalog.services().length === 0) return { problem: 'no service has a route or a port' }
     if (request.type === 'hold')
       for (const proxy of this.#started)
@@ -406,6 +411,7 @@ export class Ingress implements TaskTraffic {
       },
       warn: (fields, message) => this.#world.options.logger.warn(fields, message),
       taskLeft: (task) => this.names.clients.pool.leave(task),
+      wake: (service) => this.#world.wake(service),
       storeAccessRecords: (records) => this.#accessLogs.append(records),
       reportTraffic: (pid, byId) => this.traffic.take(pid, byId, this.#world.clock.now()),
       report: (metrics) => {
@@ -468,6 +474,12 @@ export class Ingress implements TaskTraffic {
     } finally {
       over.abort()
     }
+  }
+}
+
+function leastIdle({ services }: { readonly services: readonly string[] }, answers: readonly ProxyAnswer[]): ProxyAnswer {
+  return {
+    idleMs: services.map((_, at) => Math.min(Number.MAX_SAFE_INTEGER, ...answers.map((answer) => answer?.idleMs?.[at] ?? 0))),
   }
 }
 

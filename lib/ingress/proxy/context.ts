@@ -1,4 +1,5 @@
 /** What the parts of a proxy share. */
+
 import type { Balancer, Catalog } from '../../discovery/index.js'
 import type { CatalogService } from '../../model/catalog.js'
 import type { Counters } from './counters.js'
@@ -6,6 +7,7 @@ import type { Dialer } from './dialer.js'
 import type { Listeners } from './listeners.js'
 import type { LocalTasks, TaskConnection } from './local-tasks.js'
 import type { OpenConnections } from './open-connections.js'
+import type { Sleepers } from './sleepers.js'
 import type { Sockets } from './sockets.js'
 
 export interface ProxyContext {
@@ -15,6 +17,7 @@ export interface ProxyContext {
   readonly listeners: Listeners
   readonly sockets: Sockets
   readonly local: LocalTasks
+  readonly sleepers: Sleepers
   readonly passages: OpenConnections<Passage>
   readonly counters: Counters
   warn(message: string): void

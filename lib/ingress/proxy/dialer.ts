@@ -1,4 +1,5 @@
 /** Connects to the tasks of a service, on this node or through a tunnel. Nothing is sent before a task has accepted. */
+
 import { randomUUID } from 'node:crypto'
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -10,6 +11,7 @@ import type { Destination } from '../destination.js'
 import type { Counters } from './counters.js'
 import { Holds } from './holds.js'
 import type { LocalTasks } from './local-tasks.js'
+import type { Sleepers } from './sleepers.js'
 import type { Notice } from './tunnel/tunnel.js'
 import type { Tunnels } from './tunnel/tunnels.js'
 
@@ -27,6 +29,7 @@ export interface DialerWorld {
   readonly local: LocalTasks
   readonly tunnels: Pick<Tunnels, 'to'>
   readonly counters: Counters
+  readonly sleepers: Sleepers
 }
 
 type Located = Pick<CatalogTask, 'id' | 'node' | 'address'>
@@ -60,31 +63,36 @@ export class Dialer {
   /**
    * Tries the ready tasks until one accepts. The connection counts as load on its task until it closes.
    * @param client Dialling ends early once the client is destroyed.
-   * @throws {Error} with the last reason, if no task accepts within `holdMs`
+   * @throws {Error} with the last reason, if no task accepts within `holdMs`, or the time that the service has to wake
    */
   async dial(to: Destination, client?: { readonly destroyed: boolean }): Promise<Connected> {
-    const { catalog, counters } = this.#world
+    const { catalog, counters, sleepers } = this.#world
     this.traffic.arrived(to.service)
     if (this.holds.has(to.service)) {
       counters.add('held')
       await this.holds.wait(to.service, holdMsMax)
     }
     const beganMs = performance.now()
+    const wakeMs = to.task === undefined ? catalog.service(to.service)?.wakeTimeoutMs : undefined
+    if (wakeMs !== undefined) sleepers.noteUse(to.service, beganMs)
+    const untilMs = beganMs + (wakeMs ?? holdMs)
     let tried: Set<string> | undefined
     let why = noneReady
-    for (let nowMs = beganMs; nowMs < beganMs + holdMs && client?.destroyed !== true; nowMs = performance.now()) {
+    for (let nowMs = beganMs; nowMs < untilMs && client?.destroyed !== true; nowMs = performance.now()) {
       const task = this.#pick(to, nowMs, tried)
       if (task === undefined) {
         if (catalog.service(to.service) === undefined) break
         // The wait hides a restart. A failed ready check may last long, and waiting clients would pile up.
         if (tried === undefined && catalog.tasksOf(to.service).some(({ isUnready }) => isUnready)) break
         tried = undefined
-        await sleep(Math.min(pauseMs.first + (nowMs - beganMs) / 4, pauseMs.most))
+        if (wakeMs !== undefined) await sleepers.wait(to.service, untilMs, client)
+        else await sleep(Math.min(pauseMs.first + (nowMs - beganMs) / 4, pauseMs.most))
         continue
       }
       try {
         const stream = to.reuse?.(task.id) ?? (await this.#openCounted(task, to))
         this.traffic.arrived(task.id)
+        if (wakeMs !== undefined) sleepers.release(to.service)
         return { task: task.id, stream }
       } catch (error) {
         const isFirst = why === noneReady
@@ -97,7 +105,11 @@ export class Dialer {
     // The end of a routed request is counted with its status.
     if (to.carries !== 'http' && client?.destroyed !== true) this.traffic.failed(to.service)
     counters.add('unserved')
-    throw new Error(why)
+    throw new Error(
+      wakeMs === undefined || performance.now() < untilMs
+        ? why
+        : `the service did not wake within ${wakeMs} ms: ${sleepers.whyAsleep(to.service) ?? why}`,
+    )
   }
 
   /** One attempt at one task. The balancer avoids a task that fails, but does not count this connection as load. */

@@ -54,6 +54,13 @@ export class LocalTasks {
     this.#tasks.set(id, { ...task, open: this.#tasks.get(id)?.open ?? new OpenConnections() })
   }
 
+  /** For how long no task of the service has had a connection. */
+  idleMs(service: string): number {
+    let least = Number.POSITIVE_INFINITY
+    for (const task of this.#tasks.values()) if (task.service === service) least = Math.min(least, task.open.idleMs)
+    return least
+  }
+
   /** Refuses new connections at once. Returns the task with its open connections. */
   remove(id: string): ConnectedTask | undefined {
     const task = this.#tasks.get(id)

@@ -33,6 +33,7 @@ import { Wall } from './names/wall.js'
 import { OpenConnections } from './open-connections.js'
 import { type Obstacle, PublishedPorts } from './published-ports.js'
 import { whyNotServing } from './serving.js'
+import { Sleepers } from './sleepers.js'
 import { Sockets } from './sockets.js'
 import { ignore, spliceOnConnect } from './splice.js'
 import { TrafficReports } from './traffic-reports.js'
@@ -54,6 +55,8 @@ export interface PeerCalls {
   warn(fields: Readonly<Record<string, unknown>>, message: string): void
   /** The app must send this task no more requests. */
   taskLeft(task: string): void
+  /** Asks the leader to wake a sleeping service, by id. */
+  wake(service: string): Promise<void>
   report(metrics: ProxyMetrics): void
   /** By the id of a service or a task. */
   reportTraffic(pid: number, byId: ReadonlyMap<string, Traffic>): void
@@ -112,7 +115,9 @@ export class NodeProxy {
       isSilent: (other) => balancer.silentNodes.has(other),
     })
     const warn = (message: string): void => void peer('warn', {}, message).catch(ignore)
+    const sleepers = new Sleepers(catalog, (service) => peer('wake', service))
     this.#context = {
+      sleepers,
       catalog,
       balancer,
       local,
@@ -121,7 +126,7 @@ export class NodeProxy {
       sockets,
       warn,
       isTrusted: (address) => this.#isTrusted(address),
-      dialer: new Dialer({ node, catalog, balancer, local, counters, tunnels: this.#tunnels }),
+      dialer: new Dialer({ node, catalog, balancer, local, counters, sleepers, tunnels: this.#tunnels }),
       listeners: new Listeners({ cluster, nodeName: name, counters, sockets, warn }),
       publishAddress: () => this.#otherNodes?.publishAddress,
     }

@@ -5,6 +5,12 @@ import { type Deferred, deferred } from '../../base/deferred.js'
 export class OpenConnections<Facts> {
   readonly #open = new Map<EventEmitter, Facts>()
   #emptied: Deferred<void> | undefined
+  #emptiedAtMs = Number.NEGATIVE_INFINITY
+
+  /** For how long no connection has been open. */
+  get idleMs(): number {
+    return this.#open.size > 0 ? 0 : performance.now() - this.#emptiedAtMs
+  }
 
   get size(): number {
     return this.#open.size
@@ -15,6 +21,7 @@ export class OpenConnections<Facts> {
     connection.on('close', () => {
       this.#open.delete(connection)
       if (this.#open.size > 0) return
+      this.#emptiedAtMs = performance.now()
       this.#emptied?.resolve()
       this.#emptied = undefined
     })

@@ -13,7 +13,7 @@ import { newServiceSpec } from '../../model/new-spec.js'
 import { scaledMode } from '../../model/resolve-mode.js'
 import { hasEnded } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
-import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget, type TrafficOf } from '../../orchestrator/index.js'
+import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget, type TrafficOf, wakeOps } from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
 import { findService, transact } from '../../store/index.js'
 import { decide } from '../../store/nouns/service/decide.js'
@@ -104,6 +104,11 @@ export function serviceHandlers({
       const { id } = find(ref, context)
       await changeSpec(store, id, (spec) => ({ ...spec, mode: scaledMode(spec, replicas) }), context)
       return shown(id, context)
+    },
+    'services.wake': async ({ ref, service }, context) => {
+      const ops = wakeOps(view().service(service), view().node(ref))
+      if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
+      return null
     },
     'services.remove': async ({ ref }, context) =>
       await once(context, () => {

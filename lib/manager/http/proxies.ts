@@ -16,6 +16,7 @@ const requestCount = v.object({ requests: count, errors: count })
 const canaryReport = v.object({ service: words, period: words, counter: words, canary: requestCount, old: requestCount })
 const answerSchema = v.object({
   canaries: v.optional(v.array(canaryReport)),
+  idleMs: v.optional(v.array(count)),
   problem: v.optional(words),
   addresses: v.optional(v.array(words)),
 })

@@ -148,6 +148,8 @@ function judgeCertificate({ view, open, wallMs, acmeFailure }: WalkWorld, host: 
 }
 
 async function walkTasks({ view, proxies, explain }: WalkWorld, { service, port }: Backend): Promise<readonly PathStep[]> {
+  if (service.autoscaled?.replicas === 0)
+    return [found('healthy task', 'ok', `service ${service.spec.name} is asleep, and the next request wakes it`)]
   const tasks = [...view.tasksOfService(service.id)]
   const canary = openCanaryOf(service)
   const withheldFrom = canary?.percent === 0 ? canary.fromVersion : Number.POSITIVE_INFINITY

@@ -4,6 +4,8 @@ import { join, resolve } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import { systemRandom } from '../../base/system.js'
 import { Shelf } from '../../blobs/index.js'
+import { headOf } from '../../contract/call-options.js'
+import type { ControlCaller } from '../../contract/control.js'
 import { Ingress } from '../../ingress/index.js'
 import type { Gate } from '../../manager/control/gate.js'
 import { tcpTriage } from '../../overlay/swim/index.js'
@@ -150,11 +152,16 @@ export async function startMembership(peer: PeerState): Promise<void> {
   peer.theGossip().endpoints.announcements.follow(node, membership, peer.stopping.signal)
 }
 
-export async function startIngress(peer: PeerState, keepsContainers: () => boolean): Promise<void> {
+/** The proxy asks again after a call that has failed. A longer deadline delays that when the leader has died. */
+const wakeMs = 2_000
+
+export async function startIngress(peer: PeerState, caller: ControlCaller, keepsContainers: () => boolean): Promise<void> {
   const { cluster, node, name } = peer.known()
   const ingress = new Ingress({
     dir: peer.dir && resolve(peer.dir.path),
     keepsContainers,
+    wake: async (service) =>
+      void (await caller.call('services.wake', { ref: node, service }, headOf('wake', { deadlineMs: wakeMs }))),
     listed: (service) => peer.theGossip().endpoints.list({ service }),
     identity: { cluster, node, name },
     address: () => peer.known().address,

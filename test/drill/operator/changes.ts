@@ -9,6 +9,7 @@ import type { Output } from '../site/boot.js'
 import type { Host } from '../site/host.js'
 import type { Change, Target } from '../steps.js'
 import { BrokenPromise } from '../story.js'
+import { autoscale } from './autoscale.js'
 import { saveCluster, saveDatabase } from './backups.js'
 import { moveData, restoreCopy } from './moves.js'
 import type { Operator } from './operator.js'
@@ -61,6 +62,8 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
       const output = await operator.skein(['service', 'scale', `shop_${shop.names.app}=${change.replicas}`])
       return conclude(operator, { ...shop, replicas: change.replicas }, output, scene)
     }
+    case 'autoscale':
+      return autoscale(operator, scene)
     case 'drain':
       return drain(operator, scene.hostOf(change.host), change.seconds, scene)
     case 'move':

@@ -3,6 +3,7 @@
 import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/contract/service-state.js'
 import type { Change } from '../steps.js'
+import { autoscale } from './autoscale.js'
 import { isRunning } from './engine.js'
 import { backupKey } from './founding.js'
 import { judgeCommand } from './judge-truth.js'
@@ -33,6 +34,8 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await pauseRollout(operator, edited('app', { version: `v${serial}-good` }), action.seconds)
     case 'scale':
       return await scale(operator, action.replicas)
+    case 'autoscale':
+      return await autoscale(operator)
     case 'rollback':
       return await rollBack(operator)
     // The pretended engines have no files, so only the two deploys and the rollback are played.

@@ -6,6 +6,7 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { Manager } from '../../../lib/manager/index.js'
 import { ownSoftware } from '../../../lib/model/level.js'
 import type { NodeDescription } from '../../../lib/model/node.js'
+import { noTraffic } from '../../../lib/model/usage.js'
 import { OwnCaller } from '../../../lib/peer/local-caller.js'
 import { callEngine, dataHost, engineStoreHost } from '../../../lib/peer/rpc/engine-calls.js'
 import { callerOver } from './caller.js'
@@ -33,6 +34,7 @@ export class Peer {
   readonly #clock: ProcessClock
   readonly #driver: PretendedDriver
   readonly #proxy: PretendedProxy
+  readonly #caller: OwnCaller
   readonly #membership: PretendedMembership<Peer | undefined>
   readonly #stopping = new AbortController()
   #manager: Manager | undefined
@@ -54,6 +56,7 @@ export class Peer {
     this.#membership = new PretendedMembership(world.time, world.network, this.links)
     const relay = callerOver(this.links, world.time.random, stopping)
     const caller = new OwnCaller({ clock, manager: () => this.#manager, relay, stopping })
+    this.#caller = caller
     this.#driver = new PretendedDriver(
       world,
       host,
@@ -103,6 +106,14 @@ export class Peer {
     return this.#proxy.answer(this.manager.store.view())
   }
 
+  /** Does what this node's proxy does for a waiting client. */
+  async wake(name: string): Promise<void> {
+    const { id, autoscaled } = this.manager.store.view().serviceByName(name) ?? {}
+    if (id === undefined || autoscaled?.replicas !== 0) return
+    const head = { requestId: `wake${this.#world.serial()}`, deadlineMs: 2_000 }
+    await this.#caller.call('services.wake', { ref: this.node, service: id }, head)
+  }
+
   async askEngine(request: unknown, signal: AbortSignal): Promise<unknown> {
     if (!this.#host.engine.isUp) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'the engine is away', { address: 'engine' })
     return await callEngine([this.#driver], request, signal)
@@ -125,6 +136,15 @@ export class Peer {
       votersWanted: undefined,
     })
     this.#manager = manager
+    // Gossip takes no part, so the kiosk's visitors stand for its figures.
+    const sums = manager.usage.of
+    Object.assign(manager.usage, {
+      unreported: () => [],
+      of: (id: string) =>
+        manager.store.view().service(id)?.autoscaled === undefined
+          ? sums(id)
+          : { ...sums(id), traffic: { ...noTraffic, requestsPerSecond: this.#world.kiosk.perSecond } },
+    })
     void manager.failed.then(this.failed.resolve)
     manager.observeLeader((leader) => leader === this.node && this.#world.tell(`${host.name} leads`))
     manager.start()

@@ -8,7 +8,7 @@ export type Server = (typeof servers)[number]
 export interface Program {
   /** The service's name without the stack. */
   readonly name: string
-  readonly role: Server | 'report' | 'migration'
+  readonly role: Server | 'report' | 'migration' | 'kiosk'
   /** The image's tag, as `v3-slow`. */
   readonly version: string
   /** The values of its secrets, and its label. */
@@ -19,7 +19,9 @@ export const noteLabel = 'shop.note'
 
 export function programOf({ serviceName = '', spec, secrets }: Assigned): Program {
   const name = serviceName.replace('shop_', '')
-  const role = name.endsWith('-pre-deploy') ? 'migration' : (servers.find((each) => name.startsWith(each)) ?? 'report')
+  const role = name.endsWith('-pre-deploy')
+    ? 'migration'
+    : ([...servers, 'kiosk' as const].find((each) => name.startsWith(each)) ?? 'report')
   const settings = [...[...secrets.values()].map((data) => Buffer.from(data).toString()), spec.container?.labels?.[noteLabel]]
   return { name, role, version: tagOf(spec.image), settings: settings.join(' ') }
 }

@@ -1,4 +1,4 @@
-/** Stands in for a node's proxy, as far as canaries need one. Visitors send it twenty requests between two questions of the leader. */
+/** Stands in for a node's proxy, as far as canaries and the kiosk need one. Visitors send it twenty requests between two questions of the leader. */
 import type { ProxyAnswer } from '../../../lib/contract/peers/proxy.js'
 import { type CanaryReport, openCanaryOf, periodOf } from '../../../lib/model/canary.js'
 import type { View } from '../../../lib/store/view.js'
@@ -27,6 +27,7 @@ export class PretendedProxy {
       const canary = { requests, errors: Math.floor(requests / 3) }
       return { service: service.id, period, counter: this.#counter, canary, old: { requests, errors: 0 } }
     })
-    return { canaries }
+    const { kiosk, time } = this.#world
+    return { canaries, idleMs: [kiosk.perSecond > 0 ? 0 : Math.floor(time.nowMs - kiosk.visitedAtMs)] }
   }
 }

@@ -17,6 +17,8 @@ export class World {
   /** Every container that has become healthy, in that order. */
   readonly healed: Container[] = []
   registryOutages = 0
+  /** The visitors of the service that scales by itself. */
+  kiosk = { perSecond: 0, visitedAtMs: 0 }
   #serial = 0
 
   constructor(seed: number) {

@@ -24,6 +24,8 @@ export async function answerLeader(context: ProxyContext, http: HttpRoutes, requ
       return await checkListener(context, http, request)
     case 'canaries':
       return { canaries: context.dialer.canaries.reports() }
+    case 'idle':
+      return { idleMs: request.services.map((id) => Math.floor(Math.min(context.sleepers.idleMs(id), context.local.idleMs(id)))) }
     case 'probe':
       return await probe(context, request)
   }

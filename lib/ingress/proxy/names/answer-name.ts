@@ -72,5 +72,9 @@ function ownAddress(service: CatalogService, { task }: Asker, network: NetworkVi
 }
 
 function taskAddresses(service: CatalogService, network: NetworkView, catalog: Catalog): readonly string[] {
-  return catalog.ready(service.id).flatMap(({ id }) => network.containerAddressOf(id) ?? network.virtualAddressOf(id) ?? [])
+  const ready = catalog.ready(service.id)
+  // A client of `tasks.NAME` wakes a sleeping service through the service's own address.
+  if (ready.length === 0 && service.wakeTimeoutMs !== undefined) return [network.virtualAddressOf(service.name) ?? []].flat()
+  const directly = (id: string): string | undefined => (service.isAlwaysProxied ? undefined : network.containerAddressOf(id))
+  return ready.flatMap(({ id }) => directly(id) ?? network.virtualAddressOf(id) ?? network.containerAddressOf(id) ?? [])
 }

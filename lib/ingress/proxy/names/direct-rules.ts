@@ -4,7 +4,7 @@ import type { CatalogService } from '../../../model/catalog.js'
 import type { LocalTask } from '../local-tasks.js'
 
 export interface DirectWorld {
-  readonly catalog: Pick<Catalog, 'tasksOf'>
+  readonly catalog: Pick<Catalog, 'tasksOf' | 'service'>
   readonly balancer: Pick<Balancer, 'isOffered'>
   readonly local: { readonly all: ReadonlyMap<string, LocalTask> }
   readonly dialer: { readonly holds: { has(service: string): boolean } }
@@ -17,6 +17,7 @@ const portsMax = 32
 export function directTaskOf({ catalog, balancer, local, dialer }: DirectWorld, service: string): string | undefined {
   const [only, second] = catalog.tasksOf(service)
   if (only === undefined || second !== undefined || dialer.holds.has(service)) return undefined
+  if (catalog.service(service)?.isAlwaysProxied) return undefined
   const task = local.all.get(only.id)
   const takesTraffic = task?.ownHost !== undefined && task.isUnhealthy !== true && !only.isFailing && balancer.isOffered(only.id)
   return takesTraffic ? only.id : undefined

@@ -25,7 +25,8 @@ export const autoscaleOps = {
       const was = tables.service(id)
       const present = was && tables.spec(id, was.specVersion)
       if (was?.version !== version || was.autoscaled?.replicas !== from || present === undefined) return
-      const { obstacle: _outdated, ...count } = from === to ? was.autoscaled : { ...was.autoscaled, replicas: to, atMs, reason }
+      const { obstacle: _outdated, ...count } =
+        from === to ? was.autoscaled : { ...was.autoscaled, replicas: to, atMs, reason, hasGrown: from > 0 && to > from }
       const resolved = withReplicas(present, to)
       if (to > from) admitService(tables, { id, spec: was.spec, resolved, isRescue: false })
       draft.write({ kind: 'service', key: id, record: { ...was, autoscaled: { ...count, ...(obstacle && { obstacle }) } } })

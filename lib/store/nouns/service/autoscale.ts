@@ -2,6 +2,7 @@
  * The count of a service with `autoscale`. It is stored beside the user's spec, which keeps its version. So a change of the count
  * starts no rollout, and conflicts with no update. Pure.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { type Autoscaled, leastAwake } from '../../../model/autoscale.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../model/service.js'
 import type { View } from '../../view.js'
@@ -25,7 +26,10 @@ export function countAfterWrite(
   const present = was && view.spec(was.id, was.specVersion)?.mode.replicas
   const least = present === 0 && min === 0 && !isNewVersion ? 0 : leastAwake(spec)
   const replicas = Math.min(max, Math.max(least, present ?? 0))
-  if (was?.autoscaled?.replicas === replicas) return was.autoscaled
+  if (was?.autoscaled?.replicas === replicas) {
+    const { obstacle: _outdated, ...count } = was.autoscaled
+    return isDeepStrictEqual(was.spec.autoscale, spec.autoscale) ? was.autoscaled : count
+  }
   if (present === undefined || present === replicas) return { replicas, atMs, reason: 'autoscale was switched on' }
   return {
     replicas,

@@ -1,0 +1,134 @@
+import type { Clock } from '../../base/clock.js'
+import { deferred } from '../../base/deferred.js'
+import { messageOf } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { pause } from '../../base/pause.js'
+import { autoscaleDefaults } from '../../model/autoscale.js'
+import type { Service } from '../../model/service.js'
+import { countOp, decideCount, type History, scalableOf, whyNoWaking } from '../../orchestrator/index.js'
+import type { Op } from '../../store/command.js'
+import type { Store } from '../../store/store.js'
+import type { Proxies } from '../http/proxies.js'
+import type { UsageWatch } from '../usage/usage-watch.js'
+import type { Keeper } from './leadership.js'
+
+interface AutoscalerWorld {
+  readonly store: Pick<Store, 'view' | 'time' | 'onChange' | 'submit'>
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly proxies: Pick<Proxies, 'askAll'>
+  readonly usage: Pick<UsageWatch, 'of' | 'unreported'>
+}
+
+interface Followed {
+  history?: History
+  maySleep: boolean
+  /** The service cannot have been idle for long enough before this time. */
+  askAtMs: number
+  /** The service's version at the last question. A later spec may have a shorter `downAfterMs`. */
+  askedVersion?: number
+  /** A command for the service is under way. */
+  isWriting: boolean
+}
+
+/** A longer pause delays growth. A round costs a few microseconds for each service and node. */
+const roundMs = 500
+
+/** Lets `orchestrator/autoscale` decide about every service with `autoscale`, and writes the counts. */
+export class Autoscaler implements Keeper {
+  readonly name = 'autoscaler'
+  readonly #world: AutoscalerWorld
+  readonly #stopping = new AbortController()
+  /** By service id. */
+  #followed = new Map<string, Followed>()
+  #woken = deferred()
+  #isAsking = false
+
+  constructor(world: AutoscalerWorld) {
+    this.#world = world
+  }
+
+  start(): void {
+    const unlisten = this.#world.store.onChange((changes) => {
+      if (
+        changes.length === 0 ||
+        changes.some((change) => change.kind === 'service' && change.type === 'set' && change.object.autoscaled)
+      )
+        this.#woken.resolve()
+    })
+    void this.#run().finally(unlisten)
+  }
+
+  /** Does not wait for commands under way, which the store skips if they are outdated. */
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    this.#woken.resolve()
+  }
+
+  async #run(): Promise<void> {
+    const { store, clock } = this.#world
+    const { signal } = this.#stopping
+    while (!signal.aborted) {
+      this.#woken = deferred()
+      const services = [...store.view().services()].filter(({ autoscaled }) => autoscaled !== undefined)
+      this.#followed = new Map(
+        services.map(({ id }) => [id, this.#followed.get(id) ?? { maySleep: false, askAtMs: 0, isWriting: false }]),
+      )
+      if (services.length > 0) this.#decide(services)
+      await (services.length === 0 ? this.#woken.promise : pause(clock, roundMs, signal))
+    }
+  }
+
+  #decide(services: readonly Service[]): void {
+    const { store, clock, usage } = this.#world
+    const [view, nowMs, silentNode] = [store.view(), clock.now(), usage.unreported()[0]?.name]
+    const whySleepless = whyNoWaking(view)
+    const sleepy: Service[] = []
+    for (const service of services) {
+      const followed = this.#followed.get(service.id) as Followed
+      const scalable = scalableOf(view, service, store.time.peek(), whySleepless)
+      if (scalable === undefined) continue
+      const { traffic, ...sums } = usage.of(service.id)
+      const load = { ...sums, requestsPerSecond: traffic.requestsPerSecond, silentNode }
+      const { replicas, reason, obstacle, maySleep, history } = decideCount(scalable, load, followed.history, nowMs)
+      Object.assign(followed, { history, maySleep })
+      if (replicas !== scalable.count.replicas || obstacle?.text !== scalable.count.obstacle?.text)
+        void this.#write(followed, countOp(service, replicas, reason, obstacle))
+      else if (maySleep && (nowMs >= followed.askAtMs || followed.askedVersion !== service.version)) sleepy.push(service)
+    }
+    if (sleepy.length > 0 && !this.#isAsking) void this.#putToSleep(sleepy)
+  }
+
+  /** Gossip is seconds old, and a connection that has opened since must not be cut. So every proxy is asked. */
+  async #putToSleep(services: readonly Service[]): Promise<void> {
+    const { clock, proxies } = this.#world
+    this.#isAsking = true
+    const all = await proxies.askAll({ type: 'idle', services: services.map(({ id }) => id) })
+    this.#isAsking = false
+    const answers = all.filter(({ node }) => node.state !== 'down')
+    for (const [at, service] of services.entries()) {
+      const followed = this.#followed.get(service.id)
+      if (followed === undefined) continue
+      const { downAfterMs = autoscaleDefaults.downAfterMs } = service.spec.autoscale ?? {}
+      // A node that does not answer may have a client, so it counts as busy.
+      const idleMs = answers.reduce((least, answer) => Math.min(least, answer.idleMs?.[at] ?? 0), downAfterMs)
+      Object.assign(followed, { askAtMs: clock.now() + downAfterMs - idleMs, askedVersion: service.version })
+      if (idleMs === downAfterMs && followed.maySleep)
+        void this.#write(followed, countOp(service, 0, `asleep after ${downAfterMs / 1_000} s without a request or a connection`))
+    }
+  }
+
+  /** One command for each service, so that a refusal by a quota holds no other service back. */
+  async #write(followed: Followed, op: Op): Promise<void> {
+    const { store, logger } = this.#world
+    const { signal } = this.#stopping
+    if (followed.isWriting || signal.aborted) return
+    followed.isWriting = true
+    try {
+      await store.submit([op], { by: 'leader', signal })
+    } catch (error) {
+      logger.debug({ error: messageOf(error) }, 'the count of a service could not be written')
+    }
+    followed.isWriting = false
+  }
+}

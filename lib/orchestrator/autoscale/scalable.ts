@@ -1,0 +1,75 @@
+/** Reads a service with `autoscale` from the tables, and builds the operations that change its count. Pure. */
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { leastAwake, type ScalingObstacle } from '../../model/autoscale.js'
+import { softwareOf } from '../../model/level.js'
+import type { Node } from '../../model/node.js'
+import { hasEnded, isProven } from '../../model/rollout.js'
+import type { Service } from '../../model/service.js'
+import type { Op } from '../../store/command.js'
+import { admitService } from '../../store/nouns/namespace/admit.js'
+import { withReplicas } from '../../store/nouns/service/autoscale.js'
+import type { View } from '../../store/view.js'
+import { policyOf } from '../rollout/policy.js'
+import { isNodeAway } from '../task-facts.js'
+import type { Scalable } from './decide.js'
+
+/** A task counts as young for this long after it began to run. */
+const youngMs = 15_000
+/** For this long after growth, a rising rate of requests counts as the same surge. */
+export const surgeMs = 10_000
+
+/** @param nowMs The leader's time. @param whySleepless See `whyNoWaking`. */
+export function scalableOf(view: View, service: Service, nowMs: number, whySleepless: string | undefined): Scalable | undefined {
+  const { id, spec, autoscaled: count, rollout } = service
+  const [{ autoscale, name }, resolved] = [spec, view.spec(id, service.specVersion)]
+  if (autoscale === undefined || count === undefined || resolved === undefined) return undefined
+  let running = 0
+  for (const [node, tasks] of view.runningOfService(id)) if (!isNodeAway(view.node(node))) running += tasks
+  const { cohorts, unsteady } = view.census(id)
+  const isRolling = rollout !== undefined && !hasEnded(rollout)
+  const { order, minRunning } = policyOf(service, resolved)
+  // A stop-first update could stop no task of a service that has shrunk to its budget.
+  const spare = isRolling && order === 'stop-first' && minRunning > 0 ? minRunning + 1 : 0
+  return {
+    name,
+    autoscale,
+    count,
+    reserve: resolved.task.reserve,
+    running,
+    isGrowing: count.hasGrown === true && nowMs - count.atMs < surgeMs,
+    hasYoungTask:
+      unsteady.size > 0 ||
+      [...cohorts.values()].some(({ steadySince }) => [...steadySince.keys()].some((sinceMs) => nowMs - sinceMs < youngMs)),
+    least: Math.max(leastAwake(spec), spare),
+    isOnTrial: isRolling || !isProven(service),
+    whySleepless,
+    overQuota(replicas) {
+      try {
+        admitService(view, { id, spec, resolved: withReplicas(resolved, replicas), isRescue: false })
+        return undefined
+      } catch (error) {
+        if (!(error instanceof SkeinError)) throw error
+        // The refusal's own text has the present use, and so would differ at every count.
+        if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) return error.message
+        return `namespace ${service.namespace} has reached its quota ${error.detail.quota}, which the cluster's admin can raise`
+      }
+    },
+  }
+}
+
+/** The proxy of an earlier release would answer 503 for a sleeping service. */
+export function whyNoWaking(view: View): string | undefined {
+  for (const node of view.nodes())
+    if (node.state !== 'down' && (softwareOf(node)?.level ?? 5) < 5)
+      return `node ${node.name} runs an earlier release, which wakes no service; upgrade it`
+  return undefined
+}
+
+export function countOp({ id, version, autoscaled }: Service, to: number, reason: string, obstacle?: ScalingObstacle): Op {
+  return { op: 'service.autoscaled', id, version, from: autoscaled?.replicas ?? 0, to, reason, ...(obstacle && { obstacle }) }
+}
+
+/** Empty unless the service sleeps. @param node Where the client waits. */
+export function wakeOps(service: Service | undefined, node: Node | undefined): readonly Op[] {
+  return service?.autoscaled?.replicas === 0 ? [countOp(service, 1, `woken by a client at node ${node?.name}`)] : []
+}
