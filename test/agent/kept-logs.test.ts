@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { appendFileSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
@@ -159,6 +160,34 @@ t.test('a listed task also shows the lines that only its driver still has', asyn
   collector.add(assigned(`${web}.1.1`), sourceOf(lines))
   await write(`${web}.1.1`, lines.slice(1, 2))
   t.same(await texts(), ['deleted', 'kept', 'not copied'])
+})
+
+t.test('lines that an engine sends again are kept once, and lines after a clock was set back are kept', async (t) => {
+  const { texts, collector } = nodeOn(segmentsInMemory())
+  const file = [lineOf('b', 20), lineOf('c', 30), lineOf('d', 30)]
+  collector.add(assigned(`${web}.1.1`), sourceOf([lineOf('a', 10), ...file, ...file, lineOf('e', 30), lineOf('set back', 15)]))
+  await collector.remove(`${web}.1.1`)
+  t.same(await texts(), ['a', 'set back', 'b', 'c', 'd', 'e'])
+})
+
+t.test('a followed log that stalls is opened again', async (t) => {
+  const { collector, tick, archive, texts } = nodeOn(segmentsInMemory())
+  const [task, lines] = [`${web}.1.1`, [lineOf('a', 1)]]
+  collector.add(assigned(task), async function* ({ follow, tail, signal }) {
+    yield* lines.slice(-(tail ?? lines.length))
+    if (follow && signal) await once(signal, 'abort')
+  })
+  collector.reached(task, 'running')
+  const tickUntilAbove = async (bytes: number): Promise<number> => {
+    const size = (): number => archive.segmentsOf(web).get(task)?.[0]?.sizeBytes ?? 0
+    for (let ticks = 0; ticks < 20 && size() <= bytes; ticks++) await tick()
+    return size()
+  }
+  const first = await tickUntilAbove(0)
+  lines.push(lineOf('b', 2))
+  t.ok((await tickUntilAbove(first)) > first)
+  await collector.close()
+  t.same(await texts(), ['a', 'b'])
 })
 
 t.test('5,000 silent tasks share one timer, and none is followed or stored until it writes', async (t) => {

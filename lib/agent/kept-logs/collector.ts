@@ -13,6 +13,7 @@ import { recordsOf } from '../../drivers/log-book.js'
 import { isContainer } from '../../model/driver-abilities.js'
 import { isTerminal, rank, type TaskState } from '../../model/task.js'
 import type { LogArchive } from './archive.js'
+import { newestLine, StallWatch } from './stall-watch.js'
 import { extentsOf, type LineSource, linesAfter } from './unkept-lines.js'
 
 /** A task that this node still lists. */
@@ -73,10 +74,10 @@ export class LogCollector {
       void this.#readRest(entry)
     } else if (entry.phase === 'waiting' && rank(state) >= rank('starting')) {
       entry.phase = 'begun'
-      this.#pollLater(entry)
+      // An engine holds only the newest megabytes, and a stream from it costs little beside a container.
+      if (isContainer(entry.task.spec)) this.#follow(entry)
+      else this.#pollLater(entry)
     }
-    // An engine holds only the newest megabytes, and a stream from it costs little beside a container.
-    if (state === 'running' && isContainer(entry.task.spec) && this.#silent.delete(entry)) this.#follow(entry)
   }
 
   /** Call it before the unit is removed. A driver may have got the last lines only after the task's end. Never rejects. */
@@ -112,14 +113,14 @@ export class LogCollector {
     for (const entry of this.#silent) if (due.push(entry) === poll.tasksMax) break
     for (const entry of due) {
       this.#silent.delete(entry)
-      void hasLines(entry.source).then((has) =>
-        has || isContainer(entry.task.spec) ? this.#follow(entry) : this.#pollLater(entry),
+      void newestLine(entry.source).then((line) =>
+        line || isContainer(entry.task.spec) ? this.#follow(entry) : this.#pollLater(entry),
       )
     }
     if (this.#silent.size > 0) this.#cancelPoll ??= this.archive.options.clock.after(poll.everyMs, () => this.#poll())
   }
 
-  /** A stream that ends before its task, as in a restart of the engine, is opened again by a poll. */
+  /** A stream that stalls or ends before its task, as in a restart of the engine, is opened again by a poll. */
   #follow(entry: Entry): void {
     if (entry.phase !== 'begun') return
     const beganMs = this.archive.options.clock.now()
@@ -150,14 +151,17 @@ export class LogCollector {
     const { archive } = this
     const { id, service } = entry.task
     entry.stop?.abort()
-    entry.stop = new AbortController()
-    const { signal } = entry.stop
+    const stop = new AbortController()
+    const { signal } = stop
+    entry.stop = stop
+    const watch = extent === 'follow' ? new StallWatch(archive.options.clock, entry.source, stop) : undefined
     let count = 0
     try {
       await archive.flush()
       const extents = extentsOf(archive.segmentsOf(service).get(id))
       for await (const line of linesAfter(archive, extents, entry.source, { follow: extent === 'follow', signal })) {
         if (signal.aborted) break
+        watch?.saw(line)
         await archive.add(service, id, recordsOf(line))
         if (++count % linesPerTurn === 0) await setImmediate()
       }
@@ -165,15 +169,8 @@ export class LogCollector {
     } catch (error) {
       archive.options.logger.debug({ task: id, why: messageOf(error) }, "could not read a task's lines")
       return undefined
+    } finally {
+      stop.abort()
     }
   }
-}
-
-async function hasLines(source: LineSource): Promise<boolean> {
-  try {
-    for await (const _ of source({ tail: 1 })) return true
-  } catch {
-    // The next poll asks again.
-  }
-  return false
 }

@@ -36,6 +36,8 @@ type Found = NewestLines<UnitLogLine & { readonly task: string }>
 const readLimit: LogLimit = { lines: 200_000, chars: 48 * 1024 * 1024 }
 /** A node scans for this long, which is enough for several times the default size. The leader waits longer. */
 const scanMs = 15_000
+/** An engine reads a tail much faster than a time. The margin covers one millisecond, whose lines `linesAfter` has to count. */
+const tailMargin = 1_000
 
 export async function* searchKept(
   collector: LogCollector,
@@ -96,7 +98,7 @@ function logsOf(collector: LogCollector, service: string, { slot, generation }: 
  * The driver of a listed task may have lines that the archive lacks: newer ones that are not copied yet or met a full disk, and
  * older ones that the archive has deleted.
  */
-async function scan(archive: LogArchive, logs: readonly TaskLog[], filter: LogFilter, found: Found, signal: AbortSignal) {
+async function scan(archive: LogArchive, logs: readonly TaskLog[], filter: LogRequest, found: Found, signal: AbortSignal) {
   const take = async (task: string, lines: AsyncIterable<UnitLogLine>, rank: number): Promise<void> => {
     try {
       for await (const line of matching(paced(lines, signal), filter)) found.add({ ...line, task }, rank)
@@ -105,9 +107,11 @@ async function scan(archive: LogArchive, logs: readonly TaskLog[], filter: LogFi
       if (!signal.aborted && rank > 0) found.add({ task, stream: 'stderr', at: new Date(), text }, rank)
     }
   }
+  const tail = isSearch(filter) || filter.streams ? undefined : filter.tail
+  const newest = { signal, ...(tail !== undefined && { tail: tail + tailMargin }) }
   for (const { task, extents, source, isCurrent } of logs)
     if (source && !isCurrent && !signal.aborted)
-      await take(task, linesAfter(archive, extents, source, { signal }), Number.MAX_SAFE_INTEGER)
+      await take(task, linesAfter(archive, extents, source, newest), Number.MAX_SAFE_INTEGER)
   await scanSegments(archive, logs, filter, found, signal)
   for (const { task, extents, source } of logs) {
     const firstMs = extents[0]?.segment.firstMs ?? -Infinity

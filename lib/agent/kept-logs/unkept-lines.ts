@@ -1,4 +1,5 @@
 /** Finds the lines that a driver has and the archive lacks. The archive's content is the only record of how far a copy has come. */
+import { crc32 } from 'node:zlib'
 import { LogPosition } from '../../contract/log-position.js'
 import type { LogOptions, UnitLogLine } from '../../drivers/driver.js'
 import { decodeLines, isNotice } from '../../drivers/log-book.js'
@@ -16,6 +17,9 @@ export interface Extent {
 /** An engine stamps the two streams apart, so their lines may be out of order by this much. */
 const disorderMs = 1_000
 
+/** An engine's file of the default size has fewer lines than this. */
+const rememberedLinesMax = 16_384
+
 export function extentsOf(segments: readonly Segment[] = []): readonly Extent[] {
   return segments.flatMap((segment) => (segment.sizeBytes === 0 ? [] : [{ segment, sizeBytes: segment.sizeBytes }]))
 }
@@ -25,12 +29,34 @@ export async function* linesAfter(
   archive: LogArchive,
   extents: readonly Extent[],
   source: LineSource,
-  options: Pick<LogOptions, 'follow' | 'signal'>,
+  options: Pick<LogOptions, 'follow' | 'tail' | 'signal'>,
 ): AsyncGenerator<UnitLogLine> {
   const { sinceMs, position } = await positionAfter(archive, extents)
+  const repeats = new Repeats()
   for await (const line of source({ ...options, ...(sinceMs !== undefined && { since: new Date(sinceMs) }) })) {
     const { stream, at } = line
+    if (repeats.beginAt(line)) position.request()
     if (!isNotice(line) && at.getTime() >= (sinceMs ?? -Infinity) && position.isNew({ task: '', stream, at })) yield line
+  }
+}
+
+/**
+ * Docker 20.10 sends its newest file to a follower again if it has rotated twice meanwhile. The time then steps back to a line that
+ * came before, which it does not when a clock is set back.
+ */
+class Repeats {
+  readonly #lastMs = { stdout: -Infinity, stderr: -Infinity }
+  /** Checksums of the latest lines, as a ring. */
+  readonly #sums: number[] = []
+  #count = 0
+
+  beginAt({ stream, at, text }: UnitLogLine): boolean {
+    const atMs = at.getTime()
+    const sum = crc32(text, atMs >>> 0) >> 1
+    const isRepeat = atMs < this.#lastMs[stream] && this.#sums.includes(sum)
+    this.#lastMs[stream] = atMs
+    this.#sums[this.#count++ % rememberedLinesMax] = sum
+    return isRepeat
   }
 }
 
