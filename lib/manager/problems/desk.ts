@@ -36,7 +36,7 @@ export class ProblemDesk {
   webhookFailure: string | undefined
   readonly #world: DeskWorld
   readonly #certificates: () => readonly RouteCertificate[]
-  readonly #look: () => readonly Dated[]
+  readonly #look: (key: string) => readonly Dated[]
   #seen = { atMs: Number.NEGATIVE_INFINITY, sinceMs: new Map() as ReadonlyMap<string, number> }
   #leaderlessSinceMs: number | undefined
   #hadLeader = false
@@ -66,7 +66,7 @@ export class ProblemDesk {
 
   /** All problems, before they are folded. */
   look(): readonly Dated[] {
-    return this.#look()
+    return this.#look(`${this.isLed} ${this.webhookFailure}`)
   }
 
   list(audience: Audience): ProblemList {
@@ -123,15 +123,15 @@ export class ProblemDesk {
 /** Below this cost a result is always fresh, so that a small cluster shows a change at once. */
 const freeMs = 10
 
-/** Reuses a result for `factor` times as long as it took, so that no number of callers can keep a manager busy. */
-function rationed<T>(clock: Clock, factor: number, compute: () => T): () => T {
-  let last: { readonly value: T; readonly untilMs: number } | undefined
-  return () => {
+/** Reuses a result for `factor` times as long as it took, so that no number of callers can keep a manager busy. Another `key` ends that. */
+function rationed<T>(clock: Clock, factor: number, compute: () => T): (key?: string) => T {
+  let last: { readonly value: T; readonly key: string; readonly untilMs: number } | undefined
+  return (key = '') => {
     const startMs = clock.now()
-    if (last !== undefined && startMs < last.untilMs) return last.value
+    if (last?.key === key && startMs < last.untilMs) return last.value
     const value = compute()
     const costMs = clock.now() - startMs
-    last = { value, untilMs: clock.now() + Math.min(factor * Math.max(0, costMs - freeMs), factor * 200) }
+    last = { value, key, untilMs: clock.now() + Math.min(factor * Math.max(0, costMs - freeMs), factor * 200) }
     return value
   }
 }

@@ -76,6 +76,9 @@ export function findQuorum(facts: Facts): readonly Found[] {
   ]
 }
 
+/** A busy moment of the host raises the average time of a sync, and only later writes lower it again. */
+const slowLogMs = { watch: 300_000, stop: 30_000 } as const
+
 const measureTitles = {
   certificates: (name: string) => `The certificate of ${name} is not renewed`,
   clocks: (name: string) => `The clock of ${name} is wrong`,
@@ -100,6 +103,8 @@ export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): 
         title: measureTitles[check](name),
         detail: `${name} ${measure.words(value, load)}`,
         remedy: measure.remedy,
+        ...(check === 'log' && { graceMs: slowLogMs[isPast(measure, value, 'stop') ? 'stop' : 'watch'] }),
+        isLive: true,
       }
     }
     // A node whose neighbours are all silent cannot tell them from a firewall.

@@ -131,17 +131,6 @@ export class UsageWatch {
     return Array.from({ length: stepsKept }, (_, index) => end - stepsKept + index)
   }
 
-  /** How many requests and errors a service had in the complete steps of the last `ms`. */
-  recent(service: string, ms: number): { readonly requests: number; readonly errors: number } {
-    const [series, sum] = [this.#services.get(service), { requests: 0, errors: 0 }]
-    for (let step = this.#open.step - Math.ceil(ms / stepMs); series !== undefined && step < this.#open.step; step++) {
-      const { requestsPerSecond = 0, errorsPerSecond = 0 } = series.get(step) ?? {}
-      sum.requests += (requestsPerSecond * stepMs) / 1_000
-      sum.errors += (errorsPerSecond * stepMs) / 1_000
-    }
-    return sum
-  }
-
   hour({ services, node }: Extract<UsageRequest, { type: 'hour' }>): readonly HourEntry[] {
     const view = this.#world.view()
     const parts = services

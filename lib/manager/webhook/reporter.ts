@@ -72,8 +72,6 @@ export class Reporter {
     if (term === undefined) return
     if (this.#leading?.term !== term) this.#leading = { term, announcer: this.#announcer(this.#storeBook(term)) }
     const all = desk.look().filter(({ id }) => id !== 'webhook')
-    // A look that is reused may be from before the election.
-    if (all.some(({ id }) => id === 'quorum')) return
     const listed = listFor(all, everything)
     const present = [...listed, ...all.filter(({ isOnlyCause }) => !isOnlyCause)]
     this.#leading.announcer.step(listed, new Set(present.map(({ id }) => id)))
