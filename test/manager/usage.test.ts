@@ -116,8 +116,11 @@ t.test('the hour counts every request, sums services, keeps gaps, and forgets wh
   a.api = 7
   clock.advance(1_000)
   a.api = 0
-  clock.advance(16_000)
-  t.strictSame(Object.values(usage.recent('api', 60_000)).map(Math.round), [7, 7], 'a burst between two looks')
+  for (const step of ['the open step', 'the complete step']) {
+    clock.advance(4_500)
+    t.strictSame(Object.values(usage.lately('api')).map(Math.round), [7, 7], `a burst between two looks, in ${step}`)
+  }
+  clock.advance(7_000)
   t.has((await history({ service: 'api' })).at(-1), { requestsPerSecond: 0, cpus: undefined }, 'no requests are 0 requests')
   Object.assign(a, { web: 30, api: 10 })
   clock.advance(30_000)

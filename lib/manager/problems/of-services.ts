@@ -9,6 +9,7 @@ import { presentService } from '../control/present.js'
 import { type Facts, type Found, joined } from './facts.js'
 import { ofTasks, tasksProblemId } from './of-tasks.js'
 import { ofAutoscaler, ofErrors } from './of-traffic.js'
+import { slotsForEach } from './slot-troubles.js'
 
 /** A rollout may lack room for a moment, while a stopped task ends. */
 const stuckMs = 10_000
@@ -17,13 +18,14 @@ const gateMs = 3_000
 
 /** @param nodes The problems of nodes, by node id. */
 export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): Generator<Found> {
+  const slotsMax = slotsForEach(facts)
   for (const service of facts.view.services()) {
     // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the gate of its service.
     if (isOneOff(service.spec)) continue
     const shown = presentService(facts.view, service)
     const rollout = ofRollout(facts, service, shown)
     const mayHaveTasks = shown.job === undefined ? shown.desired > 0 : shown.job.state === 'running'
-    const tasks = mayHaveTasks ? ofTasks(facts, service, shown, nodes) : undefined
+    const tasks = mayHaveTasks ? ofTasks(facts, service, shown, nodes, slotsMax) : undefined
     const isFromRollout = rollout !== undefined && shown.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
     const found = [rollout, tasks && isFromRollout ? { ...tasks, causes: [rollout.id] } : tasks]
     const others = [

@@ -21,16 +21,23 @@ export function tasksProblemId(service: string): string {
 }
 
 /** @param nodes The problems of nodes, by node id. */
-export function ofTasks(facts: Facts, service: Service, shown: Shown, nodes: ReadonlyMap<string, Found>): Found | undefined {
+export function ofTasks(
+  facts: Facts,
+  service: Service,
+  shown: Shown,
+  nodes: ReadonlyMap<string, Found>,
+  slotsMax: number,
+): Found | undefined {
   const { view, nowMs } = facts
   const { desired, name } = shown
-  const { troubles, finished } = troublesOf(facts, service, (node) => nodes.has(node))
+  const { troubles, finished } = troublesOf(facts, service, slotsMax, (node) => nodes.has(node))
   const isJob = shown.job !== undefined
   const away = awayTasks(facts, service, nodes)
-  const unready = troubles.filter(({ kind }) => kind === 'unhealthy').length
+  const notReady = shown.running - (shown.ready ?? shown.running)
+  const unready = Math.max(notReady, troubles.filter(({ kind }) => kind === 'unhealthy').length)
   const running = [...view.runningOfService(service.id).values()].reduce((sum, count) => sum + count, 0) - away.count
   const isShort = isJob || running + finished < desired
-  const isOut = !isJob && desired > finished && running + away.mayServe <= shown.running - (shown.ready ?? shown.running)
+  const isOut = !isJob && desired > finished && running + away.mayServe <= notReady
   const counts = ({ kind, sinceMs = nowMs, task }: SlotTrouble): boolean => {
     if (kind === 'unhealthy' || kind === 'looping') return true
     if (kind === 'pending' && nowMs - sinceMs >= placeMs && facts.waitsFor(task) !== undefined) return isShort

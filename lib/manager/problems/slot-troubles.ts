@@ -20,15 +20,23 @@ export interface SlotTrouble {
   readonly node?: string
 }
 
-/** Bounds the work for one service. Slots with a recent failure come first, so that a mass start hides none. */
-const slotsMax = 1_000
+/** Bounds the slots of one look, which cost 2 µs each. A service gets an equal share of them, within its own bounds. */
+const slotsRead = { all: 10_000, least: 20, most: 1_000 } as const
 /** Crashes that lie further apart are no loop. */
 const loopMs = 600_000
 /** A task in a loop counts as recovered once it has run this much longer than twice its last attempt. */
 const recoveredMs = 10_000
 
-/** @param isTroubled Whether a node has a problem of its own. */
-export function troublesOf(facts: Facts, service: Service, isTroubled: (node: string) => boolean) {
+export function slotsForEach({ view }: Facts): number {
+  const unsettled = [...view.services()].filter(({ id }) => view.census(id).unsteady.size > slotsRead.least).length
+  return Math.max(slotsRead.least, Math.min(slotsRead.most, slotsRead.all / Math.max(1, unsettled)))
+}
+
+/**
+ * Slots with a recent failure are read first, so that a mass start hides none.
+ * @param isTroubled Whether a node has a problem of its own.
+ */
+export function troublesOf(facts: Facts, service: Service, slotsMax: number, isTroubled: (node: string) => boolean) {
   const { failures, unsteady } = facts.view.census(service.id)
   const slots = new Set<number>()
   for (const { slot, observedAtMs } of failures)

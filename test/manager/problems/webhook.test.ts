@@ -140,7 +140,7 @@ t.test('through elections and outages, each beginning is followed by exactly one
         .join('')
     return /^(\+-)*$/.test(signsOf('a')) && /^(\+-)*\+$/.test(signsOf('b'))
   })
-  await t.resolves(fc.assert(holds, { numRuns: Number(process.env.RUNS ?? 40) }))
+  await t.resolves(fc.assert(holds, { numRuns: 40 }))
 })
 
 t.test('the notice of a lost quorum outlives a restart, for the same receiver only', async (t) => {
