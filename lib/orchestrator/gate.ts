@@ -45,9 +45,9 @@ export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, 
 
 function hasPassed(view: View, service: Service, spec: ResolvedServiceSpec): boolean {
   const isCurrent = (specVersion: number): boolean => isSameProgram(view, service, spec, specVersion)
-  const { cohorts, unsteady } = view.census(service.id)
-  if ([...cohorts.keys()].some(isCurrent)) return true
-  for (const slot of unsteady) {
+  const { cohorts, newByVersion, eventful } = view.census(service.id)
+  if ([...cohorts.keys(), ...newByVersion.keys()].some(isCurrent)) return true
+  for (const slot of eventful) {
     for (const task of view.tasksOfSlot(service.id, slot)) if (isCurrent(task.specVersion)) return true
   }
   return false

@@ -31,7 +31,8 @@ export function* layoutOf(course: Course): Generator<PlanStep, Layout> {
     const place = placeOf(course, slotAt(view, service.id, number))
     if (place.occupancy.state !== 'vacant') places.push(place)
   })
-  return resting.count + places.length === spec.mode.replicas ? { places, resting, surplus: [] } : yield* wholeLayoutOf(course)
+  const count = resting.count + resting.newCount + places.length
+  return count === spec.mode.replicas ? { places, resting, surplus: [] } : yield* wholeLayoutOf(course)
 }
 
 /** Reads every slot. It leads to the same plan as `layoutOf`. */

@@ -49,11 +49,11 @@ export function* planReaping(view: View, nowMs: number, silence: Silence = noSil
   for (const { id, state } of [...view.nodes()]) if (state === 'down') yield planOrphans(view, id, nowMs, silence)
 }
 
-/** A steady slot has nothing to delete unless its history is too long. */
+/** A new slot has nothing to delete, and neither has a steady slot unless its history is too long. */
 function slotsToTidy(view: View, service: string, history: number): Iterable<number> {
-  const { unsteady, histories } = view.census(service)
+  const { eventful, histories } = view.census(service)
   const crowded = [...histories].filter(([length]) => length > history)
-  return crowded.length === 0 ? unsteady : new Uint32Array([...unsteady, ...crowded.flatMap(([, slots]) => [...slots])]).sort()
+  return crowded.length === 0 ? eventful : new Uint32Array([...eventful, ...crowded.flatMap(([, slots]) => [...slots])]).sort()
 }
 
 function removal(tasks: readonly Task[]): PlanStep {

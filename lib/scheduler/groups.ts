@@ -69,47 +69,6 @@ function isMeantToRun(task: Task): boolean {
   return rank(task.desired) <= rank('running')
 }
 
-/**
- * Groups pending tasks. Groups are ordered by their service's oldest pending task (lowest handle), then by spec version.
- * No service starves behind a newer service, and equal views give equal plans.
- */
-export class GroupCollector {
-  readonly #view: View
-  readonly #services = new Map<string, { oldest: number; readonly versions: Map<number, Set<number>> }>()
-
-  constructor(view: View) {
-    this.#view = view
-  }
-
-  add(task: Task): void {
-    let service = this.#services.get(task.service)
-    if (service === undefined) {
-      service = { oldest: task.handle, versions: new Map() }
-      this.#services.set(task.service, service)
-    }
-    service.oldest = Math.min(service.oldest, task.handle)
-    // Use a set, because a task can be seen twice if the tables change between two steps.
-    const handles = service.versions.get(task.specVersion)
-    if (handles === undefined) service.versions.set(task.specVersion, new Set([task.handle]))
-    else handles.add(task.handle)
-  }
-
-  /** Groups of one service are adjacent. Tasks whose spec has just been deleted are skipped. */
-  groups(): readonly Group[] {
-    const services = [...this.#services].sort(([, a], [, b]) => a.oldest - b.oldest)
-    return services.flatMap(([service, { versions }]) =>
-      [...versions]
-        .sort(([a], [b]) => a - b)
-        .flatMap(([specVersion, tasks]) => {
-          const spec = this.#view.spec(service, specVersion)
-          return spec === undefined
-            ? []
-            : [{ key: groupKeyOf({ service, specVersion }), service, specVersion, spec, tasks: [...tasks] }]
-        }),
-    )
-  }
-}
-
 export type SpecReader = (task: Pick<Task, 'service' | 'specVersion'>) => ResolvedServiceSpec | undefined
 
 /** A reader of specs for a pass over many tasks: looks each spec up once. */

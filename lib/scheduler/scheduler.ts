@@ -12,13 +12,14 @@ import { pack } from './binpack.js'
 import { explain, type PlacementReport } from './explain.js'
 import { FairQueue, priorityOf } from './fair-queue.js'
 import { Filters } from './filters.js'
-import { awaitsPlacement, countsForSpread, type Group, GroupCollector, groupKeyOf, isHomeless, specReader } from './groups.js'
+import { awaitsPlacement, countsForSpread, type Group, groupKeyOf, isHomeless, specReader } from './groups.js'
 import { NodeTable, status } from './node-table.js'
+import { pendingGroups } from './pending.js'
 import { placePinned } from './pinned.js'
 import { fillPenalty } from './rank.js'
 import { spread } from './spread.js'
 import { placeStaying } from './staying.js'
-import type { PlacementStep } from './step.js'
+import { nothing, type PlacementStep, rowsPerStep } from './step.js'
 import { VolumePlacer } from './volumes.js'
 
 export interface PlacementOptions {
@@ -46,32 +47,17 @@ export function planPlacement(view: View, nowMs: number, { shouldYield = () => f
   return { ops, explanations, more: false }
 }
 
-/** Rows looked at between two steps while reading the view: well under a millisecond. */
-const rowsPerStep = 2_000
-const nothing: PlacementStep = { ops: [], report: undefined }
-
 /**
  * Yields some read-only steps, then one step per group. Nodes and free resources are read once and then updated only with this
  * plan's assignments. The store catches nodes that were lost meanwhile, and the next plan finds room that was freed.
  */
 export function* placementSteps(view: View, nowMs: number): Generator<PlacementStep, void> {
-  const waiting = new GroupCollector(view)
-  let rows = 0
-  for (const { id } of [...view.services()]) {
-    const { pendingCount, unsteady } = view.census(id)
-    for (const slot of pendingCount === 0 ? [] : unsteady) {
-      for (const task of view.tasksOfSlot(id, slot)) if (awaitsPlacement(task)) waiting.add(task)
-      if (++rows > rowsPerStep) {
-        rows = 0
-        yield nothing
-      }
-    }
-  }
-  const groups = waiting.groups()
+  const groups = yield* pendingGroups(view)
   if (groups.length === 0) return
 
   const table = new NodeTable(view)
   const specOf = specReader(view)
+  let rows = 0
   for (const { id } of table.nodes) {
     // Count a node's tasks within one step, so that its free resources are consistent.
     for (const share of view.sharesOfNode(id)) {
@@ -88,6 +74,10 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
   // A follower comes after the service that it runs with.
   const follows = ({ service }: Group): number => Number(view.service(service)?.spec.placement?.with !== undefined)
   for (const group of table.hasAffinities ? groups.toSorted((a, b) => follows(a) - follows(b)) : groups) {
+    if (!group.hasReplacements) {
+      then.push(group)
+      continue
+    }
     const [replacing, homeless]: [number[], number[]] = [[], []]
     for (const handle of group.tasks) {
       const task = view.task(handle)
@@ -165,7 +155,7 @@ function tableFor(view: View, service: string): NodeTable {
  */
 function discountIncumbents(table: NodeTable, view: View, { service, spec }: Group): void {
   if (spec.placement.maxPerNode > 0 || view.runningOfService(service).size === 0) return
-  for (const slot of view.census(service).unsteady) {
+  for (const slot of view.census(service).eventful) {
     const live = [...view.tasksOfSlot(service, slot)].filter((task) => countsForSpread(task) || awaitsPlacement(task))
     const row = live.length > 1 ? table.row(live[0]?.node ?? '') : undefined
     if (row === undefined || table.ofService[row] === 0) continue

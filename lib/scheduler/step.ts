@@ -7,3 +7,8 @@ export interface PlacementStep {
   readonly ops: readonly Op[]
   readonly report: PlacementReport | undefined
 }
+
+export const nothing: PlacementStep = { ops: [], report: undefined }
+
+/** Rows looked at between two steps while reading the view: well under a millisecond. */
+export const rowsPerStep = 2_000

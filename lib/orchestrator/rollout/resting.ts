@@ -1,6 +1,8 @@
 /** Splits the slots of a service into those that a plan must read and those that it only counts. Pure. */
+import { levelOf } from '../../model/level.js'
+import { hasEnded } from '../../model/rollout.js'
 import { nodeIsLost } from '../../scheduler/index.js'
-import { type Share, steadyTaskOf } from '../../store/nouns/task/census.js'
+import { type Census, type Share, sharesOf, steadyTaskOf } from '../../store/nouns/task/census.js'
 import { slotAt } from '../slots.js'
 import { mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
@@ -9,6 +11,8 @@ import type { Course } from './course.js'
 /** The steady slots whose tasks may stay on their nodes. */
 export interface Resting {
   readonly count: number
+  /** New slots that need nothing from the plan. They are not part of `count`. */
+  readonly newCount: number
   /** The shares whose tasks do not match the current spec. */
   readonly outdated: readonly Share[]
   readonly outdatedCount: number
@@ -16,14 +20,16 @@ export interface Resting {
   readonly recent: ReadonlyMap<number, number>
 }
 
-export const noneResting: Resting = { count: 0, outdated: [], outdatedCount: 0, recent: new Map() }
+export const noneResting: Resting = { count: 0, newCount: 0, outdated: [], outdatedCount: 0, recent: new Map() }
 
 /** `restless` lists the other slots, ascending. The cost grows with their number and with the nodes, not with the replicas. */
 export function surveyOf(course: Course): { readonly resting: Resting; readonly restless: Uint32Array } {
   const { view, service, freshness, policy, nowMs } = course
   const census = view.census(service.id)
-  const restless = [...census.unsteady.unordered]
-  const resting = { count: 0, outdated: [] as Share[], outdatedCount: 0, recent: new Map<number, number>() }
+  const read = isCalm(course, census) ? census.eventful : census.unsteady
+  const restless = [...read.unordered]
+  const newCount = census.unsteady.size - read.size
+  const resting = { count: 0, newCount, outdated: [] as Share[], outdatedCount: 0, recent: new Map<number, number>() }
   const recentFromMs = nowMs - Math.max(policy.monitorMs, policy.delayMs)
   const note = (sinceMs: number, count: number): void => {
     if (sinceMs > recentFromMs) resting.recent.set(sinceMs, (resting.recent.get(sinceMs) ?? 0) + count)
@@ -48,6 +54,16 @@ export function surveyOf(course: Course): { readonly resting: Resting; readonly 
       for (const slot of steady) note(steadyTaskOf(slotAt(view, service.id, slot).tasks)?.observedAtMs ?? 0, -1)
   }
   return { resting, restless: new Uint32Array(restless).sort() }
+}
+
+/** True if no task is to be exchanged. No budget then depends on the new slots, and they only wait for their nodes. */
+function isCalm({ view, service, freshness }: Course, census: Census): boolean {
+  const { newByVersion } = census
+  if (newByVersion.size !== 1 || !newByVersion.has(service.specVersion)) return false
+  if (levelOf(view.cluster) < 3 || (service.rollout !== undefined && !hasEnded(service.rollout))) return false
+  for (const share of sharesOf(census))
+    if (share.meantToRun > 0 && (nodeIsLost(view, share) || mustLeave(view, share) || !freshness.isCurrent(share))) return false
+  return true
 }
 
 /** From each outdated share, the lowest `count` slots that `accepts` takes. The lowest `count` overall are among them. */

@@ -67,13 +67,14 @@ export class Tally implements Counts {
   /** Undefined unless the rollout is under way. */
   readonly #rollout: Rollout | undefined
 
-  constructor(course: Course, { count, outdatedCount, recent }: Resting) {
+  constructor(course: Course, { count, newCount, outdatedCount, recent }: Resting) {
     const { rollout } = course.service
     this.#course = course
     this.#rollout = isUnderWay(rollout) ? rollout : undefined
     this.failed = new Set(this.#rollout?.failed)
     this.failedAgain = new Set(this.#rollout?.failedAgain)
-    this.total = this.serving = count
+    this.total = count + newCount
+    this.serving = count
     this.open = outdatedCount
     this.done = count - outdatedCount
     for (const [sinceMs, slots] of recent) {

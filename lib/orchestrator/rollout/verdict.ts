@@ -160,7 +160,7 @@ function obstacleOf({ view, service, policy }: Course, { serving, open, failed }
 
 /** Names a slot that cannot start because the node with its data takes no task. */
 function absentHomeOf(view: Course['view'], service: string): string[] {
-  for (const slot of view.census(service).unsteady) {
+  for (const slot of view.census(service).pending) {
     const pending = [...view.tasksOfSlot(service, slot)].find(({ observed }) => observed === 'pending')
     const [home] = pending === undefined ? [] : homesOfTask(view, pending)
     if (home !== undefined)

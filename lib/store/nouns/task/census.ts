@@ -1,10 +1,10 @@
 /**
- * Counts over the tasks, updated with every write. Planners read these counts and the few unsteady slots instead of all tasks.
+ * Counts over the tasks, updated with every write. Planners read these counts and the few eventful slots instead of all tasks.
  * The order of the maps and sets depends on a replica's history, so a plan must not depend on that order. Pure.
  */
 
 import { isFailing } from '../../../model/health.js'
-import { isTerminal, type Task } from '../../../model/task.js'
+import { isTerminal, rank, type Task } from '../../../model/task.js'
 
 /** Slot numbers. Iteration is ascending, and skips the slots that are deleted meanwhile. */
 export interface Slots extends Iterable<number> {
@@ -41,6 +41,12 @@ export interface Census {
   readonly steadyCount: number
   /** Slots that have tasks and are not steady. */
   readonly unsteady: Slots
+  /** The unsteady slots that are not new. A slot is new if its only task should run, and has not got that far. */
+  readonly eventful: Slots
+  /** The number of new slots, by spec version. */
+  readonly newByVersion: ReadonlyMap<number, number>
+  /** The slots in which a task waits for a node. */
+  readonly pending: Slots
   /** By spec version. */
   readonly cohorts: ReadonlyMap<number, Cohort>
   /** Steady slots by their number of ended tasks, from 1. */
@@ -97,6 +103,9 @@ export class CensusTaker implements Census {
   steadyCount = 0
   pendingCount = 0
   readonly unsteady = new SlotSet()
+  readonly eventful = new SlotSet()
+  readonly newByVersion = new Map<number, number>()
+  readonly pending = new SlotSet()
   readonly cohorts = new Map<number, OpenCohort>()
   readonly histories = new Map<number, SlotSet>()
   readonly failures = new Set<Task>()
@@ -111,6 +120,7 @@ export class CensusTaker implements Census {
   before(tasks: readonly Task[]): void {
     const steady = steadyTaskOf(tasks)
     if (steady !== undefined) this.#countSteady(steady, tasks.length - 1, -1)
+    this.#countNew(tasks, -1)
   }
 
   /** Call with the tasks of the slot after `was` has been replaced by `task`. */
@@ -120,13 +130,25 @@ export class CensusTaker implements Census {
     if (was !== undefined) this.#countTask(was, -1)
     const steady = steadyTaskOf(tasks)
     if (steady !== undefined) this.#countSteady(steady, tasks.length - 1, 1)
-    this.unsteady.change(slot, steady === undefined && tasks.length > 0 ? 1 : -1)
+    const isUnsteady = steady === undefined && tasks.length > 0
+    const isNew = this.#countNew(tasks, 1)
+    this.unsteady.change(slot, isUnsteady ? 1 : -1)
+    this.eventful.change(slot, isUnsteady && !isNew ? 1 : -1)
+    this.pending.change(slot, tasks.some(isPending) ? 1 : -1)
+  }
+
+  /** Returns whether the slot is new. */
+  #countNew(tasks: readonly Task[], by: 1 | -1): boolean {
+    const task = tasks.length === 1 ? tasks[0] : undefined
+    if (task?.desired !== 'running' || rank(task.observed) >= rank('running')) return false
+    addTo(this.newByVersion, task.specVersion, by)
+    return true
   }
 
   #countTask(task: Task, by: 1 | -1): void {
     const { node, observed, desired } = task
     const isMeantToRun = desired === 'ready' || desired === 'running'
-    if (observed === 'pending' && isMeantToRun) this.pendingCount += by
+    if (isPending(task)) this.pendingCount += by
     if (observed === 'failed' || observed === 'rejected') this.failures[by === 1 ? 'add' : 'delete'](task)
     if (node === undefined || isTerminal(observed)) return
     const share = this.#shareOf(task, node)
@@ -138,10 +160,7 @@ export class CensusTaker implements Census {
   #countSteady(task: Task, ended: number, by: 1 | -1): void {
     this.steadyCount += by
     this.#shareOf(task, task.node as string).steady.change(task.slot, by)
-    const { steadySince } = this.#cohortOf(task.specVersion)
-    const count = (steadySince.get(task.observedAtMs) ?? 0) + by
-    if (count === 0) steadySince.delete(task.observedAtMs)
-    else steadySince.set(task.observedAtMs, count)
+    addTo(this.#cohortOf(task.specVersion).steadySince, task.observedAtMs, by)
     if (ended === 0) return
     const slots = this.histories.get(ended) ?? new SlotSet()
     slots.change(task.slot, by)
@@ -177,6 +196,17 @@ export class CensusTaker implements Census {
     ofNode?.delete(share)
     if (ofNode?.size === 0) this.#byNode.delete(share.node)
   }
+}
+
+/** Changes a count, and deletes it at zero. */
+export function addTo<Key>(counts: Map<Key, number>, key: Key, by: 1 | -1): void {
+  const count = (counts.get(key) ?? 0) + by
+  if (count === 0) counts.delete(key)
+  else counts.set(key, count)
+}
+
+function isPending({ observed, desired }: Task): boolean {
+  return observed === 'pending' && (desired === 'ready' || desired === 'running')
 }
 
 /** The running task of a steady slot. Undefined if the slot is not steady. */

@@ -2,13 +2,13 @@
 import { namespaceOf } from '../../../model/namespace.js'
 import { parseTaskId, type Task } from '../../../model/task.js'
 import { SortedTable } from '../../sorted-table.js'
-import { type Census, CensusTaker, type Share } from './census.js'
+import { addTo, type Census, CensusTaker, type Share } from './census.js'
 
 interface Slot {
   /** Kept after the slot's tasks are deleted, so that a generation is never reused. */
   lastGeneration: number
   /** Generation ascending. */
-  readonly tasks: Task[]
+  tasks: Task[]
 }
 
 interface Places {
@@ -59,13 +59,16 @@ export class TaskIndex {
     if (was === task) return
     this.#byHandle.set(task.handle, task)
     const places = this.#places(task.service)
-    const { tasks } = this.#slot(places, task.slot)
-    places.census.before(tasks)
+    const slot = this.#slot(places, task.slot)
+    places.census.before(slot.tasks)
+    // An array that grows reserves room for 16 more, and most slots never get a second task.
+    if (slot.tasks.length === 0) slot.tasks = [task]
+    const { tasks } = slot
     if (was === undefined) {
       const after = tasks.findIndex((other) => other.generation > task.generation)
-      tasks.splice(after === -1 ? tasks.length : after, 0, task)
+      if (tasks[0] !== task) tasks.splice(after === -1 ? tasks.length : after, 0, task)
       if (places.tasks++ === 0) this.#enterNamespace(task)
-      add(places.bySpec, task.specVersion, 1)
+      addTo(places.bySpec, task.specVersion, 1)
     } else {
       tasks[tasks.indexOf(was)] = task
     }
@@ -88,7 +91,7 @@ export class TaskIndex {
     tasks.splice(tasks.indexOf(task), 1)
     places.census.after(task.slot, tasks, task, undefined)
     if (--places.tasks === 0) this.#leaveNamespace(task)
-    add(places.bySpec, task.specVersion, -1)
+    addTo(places.bySpec, task.specVersion, -1)
     countRunning(places, task, -1)
     this.#leaveNode(task)
     this.#dropIfEmpty(task.service, places, task.slot)
@@ -256,13 +259,7 @@ const none: ReadonlyMap<string, number> = new Map()
 
 function countRunning({ running }: Places, task: Task | undefined, by: 1 | -1): void {
   if (task?.node === undefined || task.observed !== 'running' || task.desired !== 'running') return
-  add(running, task.node, by)
-}
-
-function add<Key>(counts: Map<Key, number>, key: Key, by: 1 | -1): void {
-  const count = (counts.get(key) ?? 0) + by
-  if (count === 0) counts.delete(key)
-  else counts.set(key, count)
+  addTo(running, task.node, by)
 }
 
 function* tasksOf({ slots }: Places, fromSlot = 1): Generator<Task> {

@@ -1,0 +1,74 @@
+/** Finds the groups of tasks that wait for a node. Pure, with a cache. */
+import type { Census } from '../store/nouns/task/census.js'
+import type { View } from '../store/view.js'
+import { awaitsPlacement, type Group, groupKeyOf } from './groups.js'
+import { nothing, type PlacementStep, rowsPerStep } from './step.js'
+
+interface Pending {
+  readonly revision: number
+  /** The lowest handle. */
+  readonly oldest: number
+  /** Handles in slot order, by spec version. */
+  readonly versions: ReadonlyMap<number, readonly number[]>
+  readonly hasReplacements: boolean
+}
+
+export interface PendingGroup extends Group {
+  /** False if every task of the service that waits is the first of its slot. */
+  readonly hasReplacements: boolean
+}
+
+/** Tasks that find no node stay pending, and every change in the cluster begins a pass. They are read again only if they changed. */
+const known = new WeakMap<Census, Pending>()
+
+/**
+ * Groups are ordered by their service's oldest pending task, then by spec version. No service starves behind a newer service, and
+ * equal views give equal plans. Tasks whose spec has just been deleted are skipped.
+ */
+export function* pendingGroups(view: View): Generator<PlacementStep, readonly PendingGroup[]> {
+  const services: (readonly [string, Pending])[] = []
+  let unbroken = 0
+  for (const { id } of [...view.services()]) {
+    const census = view.census(id)
+    if (census.pendingCount === 0) {
+      known.delete(census)
+      continue
+    }
+    let pending = known.get(census)
+    if (pending?.revision !== census.revision) {
+      pending = yield* pendingOf(view, id, census)
+      known.set(census, pending)
+      unbroken += census.pendingCount
+    }
+    services.push([id, pending])
+    if (++unbroken <= rowsPerStep) continue
+    unbroken = 0
+    yield nothing
+  }
+  return services
+    .sort(([, a], [, b]) => a.oldest - b.oldest)
+    .flatMap(([service, { versions, hasReplacements }]) =>
+      [...versions]
+        .sort(([a], [b]) => a - b)
+        .flatMap(([specVersion, tasks]) => {
+          const spec = view.spec(service, specVersion)
+          return spec ? [{ key: groupKeyOf({ service, specVersion }), service, specVersion, spec, tasks, hasReplacements }] : []
+        }),
+    )
+}
+
+function* pendingOf(view: View, service: string, { revision, pending }: Census): Generator<PlacementStep, Pending> {
+  const found = { revision, oldest: Number.POSITIVE_INFINITY, versions: new Map<number, number[]>(), hasReplacements: false }
+  let rows = 0
+  for (const slot of pending) {
+    for (const task of view.tasksOfSlot(service, slot)) {
+      if (!awaitsPlacement(task)) continue
+      found.oldest = Math.min(found.oldest, task.handle)
+      found.hasReplacements ||= task.generation > 1
+      if (found.versions.get(task.specVersion)?.push(task.handle) === undefined)
+        found.versions.set(task.specVersion, [task.handle])
+    }
+    if (++rows % rowsPerStep === 0) yield nothing
+  }
+  return found
+}
