@@ -8,6 +8,7 @@ import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress } from 
 import type { CatalogUpdate } from '../model/catalog.js'
 import { isContainer } from '../model/driver-abilities.js'
 import type { PayloadKind } from '../model/payload.js'
+import type { ResolvedServiceSpec } from '../model/service.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../model/task.js'
 import { withServiceFacts } from '../model/task-templates.js'
 import type { View } from '../store/view.js'
@@ -20,6 +21,9 @@ export type OpenSecret = (id: string) => Uint8Array | undefined
 const payloadsPerMessageBytes = 32 * 1024
 
 type PayloadUpdates = Pick<Assignments, 'secrets' | 'dropSecrets' | 'configs' | 'dropConfigs'>
+
+/** The specs of one message. Its tasks share them, so that a link carries each once. */
+type Specs = Map<ResolvedServiceSpec, AssignedTask['spec']>
 
 export class AssignmentFeed {
   readonly #node: string
@@ -45,7 +49,8 @@ export class AssignmentFeed {
     this.#configs.beginAnew()
     this.#managersSent = JSON.stringify(managers)
     this.#sequence = 1
-    const set = [...view.tasksOfNode(this.#node)].map((task) => this.#tell(view, task))
+    const specs: Specs = new Map()
+    const set = Array.from(view.tasksOfNode(this.#node), (task) => this.#tell(view, task, specs))
     const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate() }
     return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...updates, managers }
   }
@@ -58,9 +63,10 @@ export class AssignmentFeed {
     assert(this.#sequence > 0, 'the full set is sent before any difference')
     const set: AssignedTask[] = []
     const remove: string[] = []
+    const specs: Specs = new Map()
     for (const id of changed) {
       const task = view.taskById(id)
-      if (task !== undefined && this.#sent.get(id) !== task.desired) set.push(this.#tell(view, task))
+      if (task !== undefined && this.#sent.get(id) !== task.desired) set.push(this.#tell(view, task, specs))
       if (task === undefined && this.#sent.has(id)) remove.push(id)
     }
     for (const id of remove) this.#sent.delete(id)
@@ -84,9 +90,11 @@ export class AssignmentFeed {
     return new Set([...Array.from(view.tasksOfNode(this.#node), taskId), ...this.#sent.keys()])
   }
 
-  #tell(view: View, task: Task): AssignedTask {
+  #tell(view: View, task: Task, specs: Specs): AssignedTask {
     const spec = view.spec(task.service, task.specVersion)
     assert(spec !== undefined, 'a spec is kept while a task refers to it')
+    const told = specs.get(spec) ?? withEngineNetworks(view, withScheduledTime(view, task, withServiceFacts(spec)))
+    specs.set(spec, told)
     const id = taskId(task)
     this.#sent.set(id, task.desired)
     return {
@@ -96,7 +104,7 @@ export class AssignmentFeed {
       slot: task.slot,
       desired: task.desired,
       ...(isTerminal(task.observed) && { ended: task.observed }),
-      spec: withEngineNetworks(view, withScheduledTime(view, task, withServiceFacts(spec))),
+      spec: told,
     }
   }
 

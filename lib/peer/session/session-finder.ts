@@ -4,6 +4,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import { isRefusalOf } from '../../client/connection/ask-managers.js'
+import { type AssignmentPiece, joinPieces } from '../../contract/peers/assignment-pieces.js'
 import type {
   Assignments,
   BeatAnswer,
@@ -354,12 +355,9 @@ export class SessionFinder {
       const { manager, moved } = way
       const leg = AbortSignal.any([signal, moved.signal])
       try {
-        yield* this.#world.pool.stream(
-          manager.node,
-          'session.assignments',
-          { session },
-          { signal: leg },
-        ) as AsyncIterable<Assignments>
+        const params = { session, takesPieces: true }
+        const pieces = this.#world.pool.stream(manager.node, 'session.assignments', params, { signal: leg })
+        yield* joinPieces(pieces as AsyncIterable<AssignmentPiece>)
         if (way.moved === moved) return
       } catch (error) {
         if (way.moved === moved) throw error

@@ -7,6 +7,7 @@ import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
+import { piecesOf } from '../../contract/peers/assignment-pieces.js'
 import {
   type Assignments,
   helloReportsMax,
@@ -68,6 +69,7 @@ const helloSchema = v.object({
   }),
 })
 const sessionSchema = v.object({ session: short })
+const listenSchema = v.object({ session: short, takesPieces: v.exactOptional(v.boolean()) })
 const leaveSchema = v.object({ session: short, tasks: v.exactOptional(v.literal('keep')) })
 const reportsSchema = v.object({ session: short, reports: v.pipe(v.array(report), v.maxLength(10_000)) })
 /** A forwarded call: the worker's node id and its parameters. */
@@ -94,8 +96,11 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, world:
     await api.leave(node, session, tasks)
     return null
   }
-  const listen = (node: string, params: unknown, signal: AbortSignal): AsyncIterable<Assignments> =>
-    manager().sessions().assignments(node, read(sessionSchema, params).session, signal)
+  const listen = (node: string, params: unknown, signal: AbortSignal): AsyncIterable<unknown> => {
+    const { session, takesPieces } = read(listenSchema, params)
+    const messages = manager().sessions().assignments(node, session, signal)
+    return takesPieces ? inPieces(messages) : messages
+  }
 
   for (const act of ['open', 'report', 'leave'] as const) {
     handlers.set(`session.${act}`, async (given, { identity, signal }) => {
@@ -125,7 +130,7 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, world:
   })
   handlers.set('relay.beats', async (value) => await answerBeats(manager().sessions(), value))
   handlers.set('session.assignments', (given, { identity, signal }) => {
-    const params = read(sessionSchema, given)
+    const params = read(listenSchema, given)
     const leader = relayTo(manager())
     if (leader === undefined) return listen(identity.node, params, signal)
     return relayed(pool().stream(leader, 'relay.assignments', { node: identity.node, params }, { signal }))
@@ -134,6 +139,10 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, world:
     const { node, params } = read(relayedSchema, value)
     return listen(node, params, signal)
   })
+}
+
+async function* inPieces(messages: AsyncIterable<Assignments>): AsyncGenerator<unknown, void, void> {
+  for await (const message of messages) yield* piecesOf(message)
 }
 
 /** The leader to forward to; undefined if this manager answers or refuses the call itself. */

@@ -48,7 +48,7 @@ function worker(node: string, known = managers, clock = new ManualClock(), manag
       },
       stream: async function* (to, _method, _params, { signal } = {}) {
         streams.push(to)
-        yield `all from ${to}`
+        yield { from: to }
         await new Promise((resolve) => signal?.addEventListener('abort', resolve, { once: true }))
         throw new SkeinError('ERR_SKEIN_ABORTED', 'over', { what: 'stream' })
       },
@@ -251,7 +251,7 @@ t.test('a worker returns to its home manager over a stable link, keeping its ses
   await found.api.beat('worker1', 's')
   t.equal(asked.at(-1), `${home} session.beat`)
   t.same(streams, [away, home])
-  t.same(told, [`all from ${away}`, `all from ${home}`])
+  t.same(told, [{ from: away }, { from: home }])
   lose(home)
   t.equal(found.closed.aborted, true, 'and now it ends with that link')
   over.abort()
