@@ -22,7 +22,7 @@ import { segmentsInMemory, segmentsOnDisk } from './kept-logs/segments.js'
 import { taskLogs } from './logs.js'
 import { Reporter, type ReportSink } from './reporter.js'
 import { TaskAccess } from './task-access.js'
-import { TaskDb } from './task-db.js'
+import { noTaskRows, TaskDb, type TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
 import type { TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
@@ -51,8 +51,8 @@ export interface AgentOptions {
   /** See `DriverHost.dir`. */
   readonly driverDir?: (driver: string) => string | undefined
   readonly blobs?: TaskBlobs
-  /** The agent owns the storage and closes it when it stops. Keys begin with 'agent'. */
-  readonly storage: Storage
+  /** The agent owns the storage and closes it when it stops. Keys begin with 'agent'. Undefined without a directory. */
+  readonly storage: Storage | undefined
   readonly clock: Clock
   readonly random: Random
   readonly logger?: Logger
@@ -107,7 +107,7 @@ export class Agent implements AsyncDisposable {
   readonly #logger: Logger
   readonly #reporter: Reporter
   readonly #registry: DriverRegistry
-  readonly #db: TaskDb
+  readonly #db: TaskRows
   readonly #worker: Worker
   readonly #logs: LogCollector | undefined
   readonly #stopping = new AbortController()
@@ -124,7 +124,7 @@ export class Agent implements AsyncDisposable {
     this.#logger = options.logger ?? silentLogger
     this.#reporter = new Reporter(options.rows)
     this.#registry = new DriverRegistry(options.drivers)
-    this.#db = new TaskDb(options.storage)
+    this.#db = options.storage === undefined ? noTaskRows : new TaskDb(options.storage)
     if (options.logs !== undefined) {
       const store = options.logs.dir === undefined ? segmentsInMemory() : segmentsOnDisk(options.logs.dir)
       this.#logs = new LogCollector(new LogArchive({ ...options.logs, store, clock: options.clock, logger: this.#logger }))

@@ -21,11 +21,12 @@ export type SendReports = (reports: readonly TaskReport[]) => Promise<{ readonly
  * busy node sends few, large messages.
  */
 export class Reporter {
-  /** Receives every update and removal, for the gossip rows. */
+  /** The gossip rows. They carry what the leader must learn even without a session: ends at once, other states while there is none. */
   readonly #sink: ReportSink | undefined
   readonly #latest = new Map<string, TaskReport>()
   readonly #due = new Set<string>()
   #changed: Deferred<void> = deferred()
+  #hasSession = false
 
   constructor(sink?: ReportSink) {
     this.#sink = sink
@@ -37,7 +38,7 @@ export class Reporter {
     if (last !== undefined && !canAdvance(last.state, report.state) && !changesHealth(last, report)) return false
     this.#latest.set(report.id, report)
     this.#due.add(report.id)
-    this.#sink?.set(report)
+    if (!this.#hasSession || isTerminal(report.state)) this.#sink?.set(report)
     this.#wake()
     return true
   }
@@ -57,15 +58,21 @@ export class Reporter {
    */
   async run(send: SendReports, onForget: (ids: readonly string[]) => void, signal: AbortSignal): Promise<never> {
     for (const id of this.#latest.keys()) this.#due.add(id)
-    for (;;) {
-      const changed = this.#changed.promise
-      const batch = this.#nextBatch()
-      if (batch.length === 0) {
-        await abortable(changed, signal, 'report')
-        continue
+    this.#hasSession = true
+    try {
+      for (;;) {
+        const changed = this.#changed.promise
+        const batch = this.#nextBatch()
+        if (batch.length === 0) {
+          await abortable(changed, signal, 'report')
+          continue
+        }
+        const forget = await this.#tell(batch, send)
+        if (forget.length > 0) onForget(forget)
       }
-      const forget = await this.#tell(batch, send)
-      if (forget.length > 0) onForget(forget)
+    } finally {
+      this.#hasSession = false
+      for (const report of this.due(reportsMax)) this.#sink?.set(report)
     }
   }
 

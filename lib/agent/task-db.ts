@@ -36,6 +36,17 @@ interface StoredRow extends TaskRow {
   readonly isSummed?: boolean
 }
 
+export type TaskRows = Pick<TaskDb, 'hasForgotten' | 'load' | 'write' | 'filled' | 'close'>
+
+/** For a peer without a directory. It never starts again, so nothing would read its rows. */
+export const noTaskRows: TaskRows = {
+  hasForgotten: false,
+  load: async () => [],
+  write: async () => {},
+  filled: async () => {},
+  close: async () => {},
+}
+
 const rowBytesMax = 4 * 1024 * 1024
 /** Rows must survive a crash of this process. They need no disk sync, because a crash of the host also ends the tasks. */
 const writeOptions = { sync: false } as const

@@ -99,21 +99,18 @@ type Stopped =
 export class TaskRunner {
   readonly #options: TaskRunnerOptions
   readonly #stopWanted = new AbortController()
-  /** Fires when the loop must end and leave the unit as it is. */
-  readonly #leaving = new AbortController()
-  /** Fires when a stopping agent has waited long enough for the driver. */
+  /** Fires when the agent no longer waits for the driver to stop the unit. */
   readonly #overdue = new AbortController()
   /** Ends the drain early. A fenced task must stop on time, whatever connections it has. */
   readonly #hurry = new AbortController()
   readonly #prepared = deferred()
   #report: TaskReport
-  #desired: DesiredState
+  #task: AssignedTask
   #unit: Unit | undefined
   #desireChanged: Deferred<void> = deferred()
-  #ownPorts: AssignedTask['ownPorts']
-  #serviceVariables: AssignedTask['serviceVariables']
-  #genericIds: AssignedTask['genericIds']
   #drained: Promise<void> | undefined
+  /** The loop must end, and leave the unit as it is. */
+  #isLeaving = false
   #halted: string | undefined
   #fenced: string | undefined
   /** Why the health check gave up on the task. */
@@ -127,21 +124,15 @@ export class TaskRunner {
   constructor(options: TaskRunnerOptions) {
     this.#options = options
     this.#report = options.report
-    this.#desired = options.task.desired
+    this.#task = options.task
     if (isUnready(options.report)) this.#unready = options.report.message.slice(unreadyWords.length)
-    if (isStopWanted(this.#desired)) this.#stopWanted.abort()
+    if (isStopWanted(this.#task.desired)) this.#stopWanted.abort()
     if (options.unit !== undefined) this.#hold(options.unit)
   }
 
   /** The assignment with the current desired state. */
   get task(): AssignedTask {
-    return {
-      ...this.#options.task,
-      desired: this.#desired,
-      ...(this.#genericIds && { genericIds: this.#genericIds }),
-      ...(this.#ownPorts && { ownPorts: this.#ownPorts }),
-      ...(this.#serviceVariables && { serviceVariables: this.#serviceVariables }),
-    }
+    return this.#task
   }
 
   get unit(): Unit | undefined {
@@ -160,9 +151,9 @@ export class TaskRunner {
 
   /** Advances the desired state and returns whether it changed. An earlier state is ignored. */
   desire(desired: DesiredState): boolean {
-    const later = laterDesired(this.#desired, desired)
-    if (later === this.#desired) return false
-    this.#desired = later
+    const later = laterDesired(this.#task.desired, desired)
+    if (later === this.#task.desired) return false
+    this.#task = { ...this.#task, desired: later }
     if (isStopWanted(later)) this.#stopWanted.abort()
     this.#wake()
     return true
@@ -207,7 +198,7 @@ export class TaskRunner {
 
   /** Ends the loop and leaves the unit as it is. */
   async leave(): Promise<void> {
-    this.#leaving.abort()
+    this.#leaveUnit()
     this.#hurry.abort()
     this.#stopWanted.abort()
     this.#wake()
@@ -218,7 +209,7 @@ export class TaskRunner {
   async remove(): Promise<void> {
     this.desire('remove')
     await this.run()
-    if (this.#leaving.signal.aborted) return
+    if (this.#isLeaving) return
     if (this.#options.logs) await this.#options.logs.remove(this.#report.id)
     try {
       await this.#unit?.remove()
@@ -241,9 +232,9 @@ export class TaskRunner {
   }
 
   async #run(): Promise<void> {
-    while (!this.#leaving.signal.aborted) {
+    while (!this.#isLeaving) {
       const isOurs = this.#halted !== undefined || this.#fenced !== undefined || this.#failedHealth !== undefined
-      const desired = isOurs ? laterDesired(this.#desired, 'shutdown') : this.#desired
+      const desired = isOurs ? laterDesired(this.#task.desired, 'shutdown') : this.#task.desired
       const act = next(this.#report.state, desired, this.#unit !== undefined)
       switch (act.type) {
         case 'advance':
@@ -284,10 +275,13 @@ export class TaskRunner {
       // Below level 5 the leader places tasks without knowing the declaration.
       const unmet = driver.abilities && unmetNeed(task.spec, abilitiesOf(driver.name, { [driver.name]: driver.abilities }))
       if (unmet !== undefined) return { type: 'refused', why: unmet }
-      if (task.spec.reserve.generic !== undefined) this.#genericIds = await this.#options.generic.claim(task, signal)
-      if (task.spec.ports !== undefined) this.#ownPorts = await this.#options.traffic?.reserve(task, signal)
-      const names = this.#options.traffic?.names
-      if (names !== undefined) this.#serviceVariables = await names.variablesOf(task, signal)
+      const genericIds = task.spec.reserve.generic && (await this.#options.generic.claim(task, signal))
+      if (genericIds !== undefined) this.#task = { ...this.#task, genericIds }
+      const { traffic } = this.#options
+      const ownPorts = task.spec.ports && (await traffic?.reserve(task, signal))
+      if (ownPorts !== undefined) this.#task = { ...this.#task, ownPorts }
+      const serviceVariables = traffic?.names && (await traffic.names.variablesOf(task, signal))
+      if (serviceVariables !== undefined) this.#task = { ...this.#task, serviceVariables }
       work = driver.prepare(assignedOf(this.task, node, await this.#options.payloads(task, signal)), signal)
       this.#hold(checkUnit(await abortable(work, signal, 'prepare'), task))
       return { type: 'prepared' }
@@ -332,7 +326,7 @@ export class TaskRunner {
       if (this.#options.task.spec.ready !== undefined)
         // Only an abort ends the watch.
         this.#watchReadiness(this.#unit, this.#unready, AbortSignal.any([signal, over.signal])).catch(() => {})
-      void this.#failAfterExit(this.#unit, over.signal)
+      void this.#failAfterExit(this.#unit, over)
       if ((await this.#watchHealth(this.#unit, 'healthy'))?.state === 'unhealthy') return undefined
       const end = endOf(await abortable(this.#unit.wait(), signal, 'wait'))
       if (await this.#endsWithPeer(end)) return undefined
@@ -345,11 +339,11 @@ export class TaskRunner {
   }
 
   /** The cleanup after an exit can take seconds on a busy host. A rollout must not count that time as running healthy. */
-  async #failAfterExit({ programExited }: Unit, waitOver: AbortSignal): Promise<void> {
+  async #failAfterExit({ programExited }: Unit, over: AbortController): Promise<void> {
     if (programExited === undefined) return
     await programExited
-    await pause(this.#options.clock, cleanupQuietMs, waitOver)
-    if (!waitOver.aborted) this.#probed('its program has exited')
+    await pause(this.#options.clock, cleanupQuietMs, over.signal)
+    if (!over.signal.aborted) this.#probed('its program has exited')
   }
 
   get #check(): HealthCheck | undefined {
@@ -436,7 +430,7 @@ export class TaskRunner {
 
   /** Gives clients that use the task's endpoint directly time to see it drain. Undefined if the task has no such endpoint. */
   #notice(): Promise<void> | undefined {
-    const isAnnounced = this.#ownPorts !== undefined && this.#report.state === 'running' && isStopWanted(this.#desired)
+    const isAnnounced = this.#task.ownPorts !== undefined && this.#report.state === 'running' && isStopWanted(this.#task.desired)
     return isAnnounced ? pause(this.#options.clock, noticeMs, this.#hurry.signal) : undefined
   }
 
@@ -447,9 +441,9 @@ export class TaskRunner {
     const notice = this.#notice()
     if (this.#beginDrain()) await this.#drained
     if (notice !== undefined) await notice
-    if ((notice ?? this.#drained) !== undefined && this.#leaving.signal.aborted) return { type: 'left' }
+    if ((notice ?? this.#drained) !== undefined && this.#isLeaving) return { type: 'left' }
     const { clock, random, logger, task } = this.#options
-    const signal = AbortSignal.any([this.#leaving.signal, this.#overdue.signal])
+    const { signal } = this.#overdue
     for (let attempt = 0; ; attempt++) {
       try {
         await abortable(unit.stop(task.spec.stopGraceMs), signal, 'stop')
@@ -469,7 +463,7 @@ export class TaskRunner {
   }
 
   #givenUp(): Stopped {
-    if (this.#leaving.signal.aborted) return { type: 'left' }
+    if (this.#isLeaving) return { type: 'left' }
     return { type: 'stuck', why: `its driver did not stop it within ${this.#options.task.spec.stopGraceMs + haltExtraMs} ms` }
   }
 
@@ -477,12 +471,12 @@ export class TaskRunner {
     if (stopped.type === 'left') return
     const stuck = stopped.type === 'stuck' ? `could not be stopped: ${stopped.why}` : undefined
     // Do not report a stuck self-fencing task as ended: the leader would replace it, and it would run twice.
-    if (stuck !== undefined && this.#options.task.spec.selfFenceAfterMs !== undefined) return this.#leaving.abort()
+    if (stuck !== undefined && this.#options.task.spec.selfFenceAfterMs !== undefined) return this.#leaveUnit()
     // Probes fail while an engine shuts its containers down.
     if (this.#failedHealth !== undefined && stopped.type === 'gone' && stopped.end.why === engineLostMessage)
       return this.#learned({ type: 'ended', ...stopped.end })
     if (this.#failedHealth !== undefined) return this.#learned({ type: 'unhealthy', why: this.#failedHealth })
-    const localReason = isStopWanted(this.#desired) ? undefined : (this.#fenced ?? this.#halted)
+    const localReason = isStopWanted(this.#task.desired) ? undefined : (this.#fenced ?? this.#halted)
     if (localReason !== undefined && stuck !== undefined) {
       return this.#observed({ state: 'shutdown', message: `${localReason}; the task ${stuck}` })
     }
@@ -497,7 +491,7 @@ export class TaskRunner {
   }
 
   async #observed(observation: Observation): Promise<void> {
-    if (this.#leaving.signal.aborted) return
+    if (this.#isLeaving) return
     // A driver's message may have any length. An oversized message would block all other reports or make the row unreadable.
     this.#report = { id: this.#report.id, ...observation, message: observation.message.slice(0, messageMaxChars) }
     const recorded = this.#options.record(this.#report)
@@ -507,6 +501,11 @@ export class TaskRunner {
     await abortable(recorded, signal, 'record').catch((error: unknown) => {
       if (!signal.aborted) throw error
     })
+  }
+
+  #leaveUnit(): void {
+    this.#isLeaving = true
+    this.#overdue.abort()
   }
 
   #hold(unit: Unit): void {

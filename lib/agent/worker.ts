@@ -10,7 +10,7 @@ import { emptyCatalog } from '../model/catalog.js'
 import type { GenericIds } from '../model/generic.js'
 import { effectiveHealth } from '../model/health.js'
 import { outlivesPeer } from '../model/outliving.js'
-import { addResources, noResources, type Resources } from '../model/resources.js'
+import type { Resources } from '../model/resources.js'
 import { isTerminal, rank, restartedMessage, type TaskState } from '../model/task.js'
 import { Fence, type FencedTask } from './fence.js'
 import { GenericPool } from './generic-pool.js'
@@ -18,7 +18,7 @@ import type { LogCollector } from './kept-logs/collector.js'
 import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { Reporter } from './reporter.js'
-import type { TaskDb, TaskRow } from './task-db.js'
+import type { TaskRow, TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
 import { assignedOf, type TaskPayloads, TaskRunner } from './task-runner.js'
 import { isStopWanted } from './task-states.js'
@@ -32,7 +32,7 @@ export interface WorkerOptions {
   readonly node: string
   readonly drivers: DriverRegistry
   readonly generic?: GenericIds | undefined
-  readonly db: TaskDb
+  readonly db: TaskRows
   readonly reporter: Reporter
   readonly witness?: TaskWitness | undefined
   readonly traffic?: TaskTraffic | undefined
@@ -73,6 +73,7 @@ export class Worker {
   readonly #fence: Fence
   readonly #generic: GenericPool
   readonly #ending = new AbortController()
+  readonly #reserved = { cpuNanos: 0, memoryBytes: 0, tasks: 0 }
   #closing = false
 
   constructor(options: WorkerOptions) {
@@ -132,9 +133,7 @@ export class Worker {
   }
 
   reserved(): Reserved {
-    const running = [...this.#runners.values()].filter(({ report }) => !isTerminal(report.state))
-    const resources = running.map(({ task }) => task.spec.reserve).reduce(addResources, noResources)
-    return { ...resources, tasks: running.length }
+    return { ...this.#reserved }
   }
 
   /** Whether this node has any self-fencing task, ended or not. */
@@ -384,10 +383,17 @@ export class Worker {
     })
     this.#kept.delete(task.id)
     this.#runners.set(task.id, runner)
+    if (!isTerminal(report.state)) this.#reserve(task, 1)
     if (task.spec.selfFenceAfterMs !== undefined) this.#fenced.set(task.id, runner)
     this.#saw(runner)
     logs?.reached(task.id, report.state)
     void this.#guarded(runner.run())
+  }
+
+  #reserve({ spec: { reserve } }: AssignedTask, by: 1 | -1): void {
+    this.#reserved.cpuNanos += by * reserve.cpuNanos
+    this.#reserved.memoryBytes += by * reserve.memoryBytes
+    this.#reserved.tasks += by
   }
 
   #predecessorsOf(task: AssignedTask): readonly Promise<void>[] {
@@ -401,7 +407,9 @@ export class Worker {
   async #record(task: AssignedTask, report: TaskReport): Promise<void> {
     const { db, reporter, logger } = this.#options
     logger.debug({ task: report.id, state: report.state, why: report.message }, 'task')
-    await db.write({ put: [{ task, report }] })
+    if (isTerminal(report.state)) this.#reserve(task, -1)
+    // Until a task is prepared, its stored assignment says all that a restart needs.
+    if (rank(report.state) >= rank('ready')) await db.write({ put: [{ task, report }] })
     if (isTerminal(report.state)) this.#generic.release(report.id)
     // Use the current desired state, which may have changed during the write.
     this.#options.witness?.saw(this.#runners.get(report.id)?.task ?? task, report)

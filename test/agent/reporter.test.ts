@@ -134,3 +134,21 @@ t.test('due returns unacknowledged reports up to the limit, terminal states firs
   end()
   await ended
 })
+
+t.test('gossip carries ends at once, and other states only if no session has delivered them', async (t) => {
+  const rows: string[] = []
+  const reporter = new Reporter({ set: ({ id, state }) => void rows.push(`${id} ${state}`), delete: () => {} })
+  const stalled = deferred()
+  const { ended, end } = session(t, reporter, async ([first]) => (first?.id === 'late' ? await stalled.promise : undefined))
+  reporter.update(report('delivered', 'running'))
+  reporter.update(report('ended', 'failed'))
+  await flushed(reporter)
+  reporter.update(report('late', 'running'))
+  await settle(1)
+  t.same(rows, ['ended failed'])
+  stalled.reject(new Error('the link broke'))
+  end()
+  await ended
+  reporter.update(report('alone', 'starting'))
+  t.same(rows, ['ended failed', 'late running', 'alone starting'])
+})

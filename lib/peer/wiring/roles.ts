@@ -128,7 +128,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     reportFiles,
     folders: new TaskFolders({ dir: peer.dir && join(peer.dir.tasks, 'code'), logger: peer.options.logger, blobs, reportFiles }),
     logs: { ...peer.options.logs, dir: peer.dir && join(peer.dir.tasks, 'logs') },
-    storage: shared(peer.theDirectory().storage),
+    storage: peer.dir && shared(peer.theDirectory().storage),
     clock: peer.clock,
     random: systemRandom,
     logger: peer.options.logger,
