@@ -108,7 +108,7 @@ export class ManagerPart {
       rows: gossip.tasks,
       load: (id) => gossip.loadOf(id),
       endpoints: (service) => gossip.endpoints.listAmong({ service, seesAll: true }),
-      watchEndpoints: (filter) => gossip.endpoints.watchAmong({ seesAll: true }, filter?.signal),
+      watchEndpoints: (filter) => gossip.endpoints.watchAmong({ seesAll: true, withPorts: true }, filter?.signal),
       localLogs,
       askTask: world.askTask,
       bulk: world.bulk,

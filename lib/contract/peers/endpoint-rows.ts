@@ -5,10 +5,12 @@ import { isFailing, isUnready } from '../../model/health.js'
 import { type InNamespace, inNamespace } from '../../model/namespace.js'
 import type { NetworkRef } from '../../model/network.js'
 import { hasOwnAddress } from '../../model/port.js'
+import { type Task, taskId } from '../../model/task.js'
 import { array, badMessage, boolean, natural, object, oneOf, optional, type Reader, refine, string } from '../../wire/decode.js'
 import type { AssignedTask, TaskReport } from './session.js'
 
 export const endpointTable = 'endpoints'
+export const bundleTable = 'bundles'
 
 const scopePrefix = 'network:'
 
@@ -35,6 +37,19 @@ export interface EndpointRow extends InNamespace {
   readonly isFailing?: boolean
 }
 
+/** Tasks of one service whose rows would be the same. Its key means nothing. */
+export interface BundleRow {
+  readonly service: string
+  readonly row: EndpointRow
+  /** At most `bundleTasksMax` tasks together. */
+  readonly runs: readonly SlotRun[]
+}
+
+/** `count` tasks of one generation, whose slots are `step` apart. The scheduler deals slots in turn, so a node has few runs. */
+export type SlotRun = readonly [first: number, step: number, count: number, generation: number]
+
+/** This many tasks fit a row even if no two share a run. */
+export const bundleTasksMax = 1_024
 const portsMax = 16
 
 const port = refine(natural, (value, path) => {
@@ -50,6 +65,30 @@ export const readEndpointRow = object({
   isFailing: optional(boolean),
   namespace: optional(string),
 }) as Reader<EndpointRow>
+
+const runs = refine(array(array(natural, { lengthMax: 4 }), { lengthMax: bundleTasksMax }), (all, path) => {
+  const tasks = all.reduce((sum, run) => sum + (run.length === 4 ? (run[2] ?? 0) : Number.POSITIVE_INFINITY), 0)
+  if (tasks <= bundleTasksMax) return all as unknown as readonly SlotRun[]
+  throw badMessage(path, `runs of four numbers, with at most ${bundleTasksMax} tasks`, all)
+})
+
+export const readBundleRow: Reader<BundleRow> = object({ service: string, row: readEndpointRow, runs })
+
+export function runsOf(tasks: Iterable<Pick<Task, 'slot' | 'generation'>>): readonly SlotRun[] {
+  const found: [number, number, number, number][] = []
+  for (const { slot, generation } of [...tasks].sort((a, b) => a.generation - b.generation || a.slot - b.slot)) {
+    const last = found.at(-1)
+    if (last?.[3] === generation && last[2] === 1) last[1] = slot - last[0]
+    if (last?.[3] === generation && slot === last[0] + last[1] * last[2]) last[2]++
+    else found.push([slot, 0, 1, generation])
+  }
+  return found
+}
+
+export function* taskIdsOf({ service, runs }: Pick<BundleRow, 'service' | 'runs'>): Generator<string, void> {
+  for (const [first, step, count, generation] of runs)
+    for (let at = 0; at < count; at++) yield taskId({ service, slot: first + at * step, generation })
+}
 
 /** The row for a running task. Undefined if the task has no endpoint. */
 export function endpointRowOf(task: AssignedTask, { state, message }: TaskReport, address: string): EndpointRow | undefined {

@@ -15,8 +15,13 @@ import type { NetworkGossip, RowRef } from './network-gossip.js'
 /** Changed tasks tracked for a slow watcher. Beyond this number the watcher compares all endpoints. */
 const changedMax = 1_024
 
-/** The app belongs to `default`, and sees no endpoint of another namespace. */
-type Filter = EndpointFilter & { readonly seesAll?: true }
+interface Filter extends EndpointFilter {
+  /** The app belongs to `default`, and sees no endpoint of another namespace. */
+  readonly seesAll?: true
+  /** Endpoints without ports may be left out. */
+  readonly withPorts?: true
+}
+
 type Networks = Pick<NetworkGossip, 'rows' | 'rowsOf' | 'isUsable' | 'observe'>
 type Clients = Omit<Endpoints, 'list' | 'watch'>
 
@@ -44,7 +49,9 @@ export class PeerEndpoints implements Endpoints {
 
   /** For the manager, which may ask for every namespace. */
   listAmong(filter: Filter): readonly Endpoint[] {
-    return [...this.#endpointsOf(this.#networks.rows(), filter), ...this.announcements.list(filter)].sort(byServiceAndSlot)
+    return [...this.#endpointsOf(this.#networks.rows(filter.withPorts), filter), ...this.announcements.list(filter)].sort(
+      byServiceAndSlot,
+    )
   }
 
   pick(service: string): Endpoint | undefined {
@@ -129,7 +136,7 @@ export class PeerEndpoints implements Endpoints {
 
   #changesOf(changed: ReadonlyMap<string, RowRef> | 'all', told: Map<string, Endpoint>, filter: Filter): EndpointChange[] {
     if (changed === 'all') return differences(told, this.listAmong(filter), told)
-    const rows = [...changed.values()].flatMap((row) => [...this.#networks.rowsOf(row)])
+    const rows = [...changed.values()].flatMap((row) => [...this.#networks.rowsOf(row, filter.withPorts)])
     if (rows.some(({ value }) => value.isFailing)) return this.#changesOf('all', told, filter)
     const toldOfThem = new Map<string, Endpoint>()
     for (const key of changed.keys()) {

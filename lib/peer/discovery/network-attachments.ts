@@ -3,10 +3,7 @@ import { isTerminal, type Task } from '../../model/task.js'
 import type { Change } from '../../store/changes.js'
 import type { View } from '../../store/view.js'
 
-interface Attachment {
-  readonly node: string
-  readonly networks: readonly string[]
-}
+type Networks = readonly { readonly id: string }[]
 
 /** The clock and time window for `hasLeftLately`. */
 export interface Lately {
@@ -16,8 +13,8 @@ export interface Lately {
 
 /** A node belongs to a network exactly while it is assigned an unfinished task on that network. */
 export class Attachments {
-  /** By task handle. */
-  readonly #byTask = new Map<number, Attachment>()
+  /** The networks of each attached task, by handle. They outlive its spec, which may be deleted together with the task. */
+  readonly #byTask = new Map<number, Networks>()
   /** Network → node → number of tasks. */
   readonly #counts = new Map<string, Map<string, number>>()
   /** Network and node → when the node left, oldest first. Entries expire after `lately.forMs`. */
@@ -53,7 +50,7 @@ export class Attachments {
     this.#byTask.clear()
     this.#counts.clear()
     this.#partings.clear()
-    for (const task of view.tasks()) this.#put(view, task.handle, task)
+    for (const task of view.tasks()) this.#put(view, task, true)
   }
 
   /** Applies the changes. Returns true if a node joined or left a network. */
@@ -61,22 +58,19 @@ export class Attachments {
     let hasChanged = false
     for (const change of changes) {
       if (change.kind !== 'task') continue
-      const { handle } = change.type === 'set' ? change.object : change.was
-      if (this.#put(view, handle, change.type === 'set' ? change.object : undefined)) hasChanged = true
+      if (this.#put(view, change.type === 'set' ? change.object : change.was, change.type === 'set')) hasChanged = true
     }
     return hasChanged
   }
 
-  #put(view: View, handle: number, task: Task | undefined): boolean {
+  #put(view: View, { handle, node, observed, service, specVersion }: Task, exists: boolean): boolean {
     const was = this.#byTask.get(handle)
-    const now = task && attachmentOf(view, task)
     // A task's node and spec never change, so its attachment can only appear or disappear.
-    if ((was === undefined) === (now === undefined)) return false
-    if (now === undefined) this.#byTask.delete(handle)
-    else this.#byTask.set(handle, now)
-    const { node, networks } = (now ?? was) as Attachment
-    const by = now === undefined ? -1 : 1
-    return networks.map((network) => this.#count(network, node, by)).includes(true)
+    if (node === undefined || (was !== undefined) === (exists && !isTerminal(observed))) return false
+    const networks = was ?? view.spec(service, specVersion)?.task.networks ?? []
+    if (was === undefined) this.#byTask.set(handle, networks)
+    else this.#byTask.delete(handle)
+    return networks.map(({ id }) => this.#count(id, node, was === undefined ? 1 : -1)).includes(true)
   }
 
   #count(network: string, node: string, by: 1 | -1): boolean {
@@ -107,10 +101,4 @@ export class Attachments {
 
 function partingOf(network: string, node: string): string {
   return `${network} ${node}`
-}
-
-function attachmentOf(view: View, { node, observed, service, specVersion }: Task): Attachment | undefined {
-  if (node === undefined || isTerminal(observed)) return undefined
-  const networks = view.spec(service, specVersion)?.task.networks.map(({ id }) => id) ?? []
-  return { node, networks }
 }

@@ -5,16 +5,17 @@
  */
 
 import type { Clock } from '../../base/clock.js'
-import { type EndpointRow, endpointTable, networkOf, readEndpointRow, scopeOf } from '../../contract/peers/endpoint-rows.js'
+import { type EndpointRow, networkOf, scopeOf } from '../../contract/peers/endpoint-rows.js'
 import type { HeldRow } from '../../discovery/index.js'
 import { defaultNamespace } from '../../model/namespace.js'
 import type { NetworkRef } from '../../model/network.js'
 import type { NodeRole } from '../../model/node.js'
 import { type Task, taskId } from '../../model/task.js'
-import type { Gossip, OwnerState, Table } from '../../overlay/gossip/index.js'
+import type { Gossip, OwnerState } from '../../overlay/gossip/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Store } from '../../store/index.js'
 import type { PeerMembership } from '../membership/peer-membership.js'
+import { EndpointTable } from './endpoint-table.js'
 import { Attachments } from './network-attachments.js'
 import type { EndpointSink } from './own-endpoints.js'
 
@@ -36,7 +37,7 @@ export interface RowRef {
 
 interface Joined {
   readonly ref: NetworkRef
-  readonly table: Table<EndpointRow>
+  readonly table: EndpointTable
   cancelLeave: (() => void) | undefined
 }
 
@@ -102,7 +103,10 @@ export class NetworkGossip implements EndpointSink {
   stop(): void {
     this.#cancelMeet?.()
     for (const undo of this.#undo.splice(0)) undo()
-    for (const { cancelLeave } of this.#joined.values()) cancelLeave?.()
+    for (const { cancelLeave, table } of this.#joined.values()) {
+      cancelLeave?.()
+      table.stop()
+    }
   }
 
   /** Whether `from` may send rows of `owner`. Managers may send any rows; a network's members only their own. */
@@ -208,10 +212,10 @@ export class NetworkGossip implements EndpointSink {
     this.#joined.get(network.id)?.table.delete(task)
   }
 
-  /** All visible rows: a worker sees its own networks, a manager sees all. */
-  *rows(): Generator<HeldRow, void> {
+  /** All visible rows: a worker sees its own networks, a manager sees all. With `withPorts`, others may be left out. */
+  *rows(withPorts = false): Generator<HeldRow, void> {
     for (const { ref, table } of this.#joined.values()) {
-      for (const { owner, key, value } of table.rows())
+      for (const { owner, key, value } of table.rows(withPorts))
         if (this.#isPresent(ref, owner)) yield { network: ref, owner, task: key, value }
     }
   }
@@ -232,9 +236,9 @@ export class NetworkGossip implements EndpointSink {
   }
 
   /** The rows of one task on one node, at most one for each network. */
-  *rowsOf({ owner, task }: RowRef): Generator<HeldRow, void> {
+  *rowsOf({ owner, task }: RowRef, withPorts = false): Generator<HeldRow, void> {
     for (const { ref, table } of this.#joined.values()) {
-      const value = table.get(owner, task)
+      const value = table.get(owner, task, withPorts)
       if (value !== undefined && this.#isPresent(ref, owner)) yield { network: ref, owner, task, value }
     }
   }
@@ -357,10 +361,9 @@ export class NetworkGossip implements EndpointSink {
       return known
     }
     gossip.join(scope, { part })
-    const table = gossip.table(scope, endpointTable, readEndpointRow)
+    const table = new EndpointTable(gossip, scope, this.#o.clock, (row) => this.#tell(row))
     const joined: Joined = { ref: { id: network.id, name: network.name }, table, cancelLeave: undefined }
     this.#joined.set(network.id, joined)
-    table.observe(({ owner, key }) => this.#tell({ owner, task: key }))
     for (const [owner, standing] of this.#ownerStates) gossip.setOwnerState(owner, standing, scope)
     this.#meet(joined.ref)
     return joined
@@ -370,6 +373,7 @@ export class NetworkGossip implements EndpointSink {
     const joined = this.#joined.get(id)
     if (joined === undefined) return
     joined.cancelLeave?.()
+    joined.table.stop()
     this.#joined.delete(id)
     this.#o.gossip.leave(scopeOf(joined.ref))
     this.#tell()
@@ -417,7 +421,7 @@ export class NetworkGossip implements EndpointSink {
   }
 
   #tellOf(task: Task): void {
-    if (task.node !== undefined) this.#tell({ owner: task.node, task: taskId(task) })
+    if (task.node !== undefined && this.#observers.size > 0) this.#tell({ owner: task.node, task: taskId(task) })
   }
 
   #tell(row?: RowRef): void {
