@@ -5,7 +5,15 @@ import { cut, printable } from './print.js'
 
 const valueWidthMax = 160
 
-export function planLines({ name, action, changes, steps, isCut, leastRunning, unplaced }: ServicePlan): readonly string[] {
+export function planLines({
+  name,
+  action,
+  changes,
+  steps,
+  isCut,
+  leastRunning,
+  unplaced,
+}: Omit<ServicePlan, 'spec' | 'version'>): readonly string[] {
   const interrupted = steps.filter(({ order }) => order === 'stop-first').length
   const rest = leastRunning === 0 ? 'for a moment no task runs' : `at least ${leastRunning} keep running`
   const lines = [

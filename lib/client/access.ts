@@ -33,6 +33,7 @@ export function accessOver({ call, caller }: Calls): AccessKeys {
       }
     },
     list: (o) => call('access.list', {}, o),
+    self: async (o) => (await call('access.self', {}, o)).key,
     revoke: async (ref, o) => void (await call('access.revoke', { ref }, o)),
   }
 }

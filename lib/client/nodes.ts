@@ -22,6 +22,7 @@ export function nodesOver(calls: Calls): Nodes {
       const node = await done(o, drain, ({ id }) => ({ type: 'drained', node: id }))
       return o?.wait === true ? await call('nodes.get', { ref: node.id }, signalOf(o)) : node
     },
+    planDrain: async (ref, o) => (await call('nodes.planDrain', { ref }, o)).items,
     pause: (ref, o) => call('nodes.availability', { ref, availability: 'pause' }, o, { name: 'nodes.pause' }),
     activate: (ref, o) => call('nodes.availability', { ref, availability: 'active' }, o, { name: 'nodes.activate' }),
     label: (ref, labels, o) => call('nodes.label', { ref, labels }, o),

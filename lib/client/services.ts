@@ -107,7 +107,8 @@ export function servicesOver(calls: Calls): PlainCalls['services'] {
         return call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
       }),
     async versions(ref, o) {
-      const { items, stale } = await call('rollouts.versions', { ref }, o, { name: 'services.versions' })
+      const params = { ref, ...(o?.changes && { changes: o.changes }) }
+      const { items, stale } = await call('rollouts.versions', params, o, { own: ['changes'], name: 'services.versions' })
       return stale === true ? items.map((item) => ({ ...item, stale })) : items
     },
     pauseRollout: (ref, o) => call('rollouts.steer', { ref, action: 'pause' }, o, { name: 'services.pauseRollout' }),

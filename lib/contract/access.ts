@@ -53,6 +53,8 @@ export interface AccessKeys {
   create(spec: AccessKeySpec, o?: Call): Promise<NewAccessKey>
   /** Lists the keys of the call's namespace. The cluster's admin gets all keys, unless it names a namespace. */
   list(o?: Call): Promise<List<AccessKey>>
+  /** The key that makes this call, for any role and also without a quorum. Undefined for a caller that has no access key. */
+  self(o?: Call): Promise<AccessKey | undefined>
   /**
    * Ends a key, with its links and open streams. `ref` is the name or the id of a key in `list`.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS if several namespaces have the name
@@ -88,6 +90,15 @@ export const accessVerbs = {
     keyRole: 'admin',
     level: 5,
     isList: true,
+  }),
+  'access.self': verb({
+    params: nothing,
+    result: returns<{ readonly key?: AccessKey }>(),
+    effect: 'read',
+    stale: 'always',
+    access: 'everybody',
+    keyRole: 'any',
+    level: 5,
   }),
   'access.revoke': verb({
     params: byRef,

@@ -3,6 +3,7 @@
 import * as v from 'valibot'
 import type { HostProblem } from '../drivers/engine-store.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
+import type { DrainedService } from '../model/service-plan.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
 import type { List, Meta } from './objects.js'
@@ -86,6 +87,11 @@ export interface Nodes {
    * await cluster.nodes.activate('h2')
    */
   drain(ref: string, o?: DrainCall): Promise<Node>
+  /**
+   * Works out where `drain` would move the node's tasks, and which tasks no other node can take. Changes nothing.
+   * @throws ERR_SKEIN_PRECONDITION if the drain would be refused
+   */
+  planDrain(ref: string, o?: Call): Promise<readonly DrainedService[]>
   /** Assigns the node no new tasks. Running tasks stay. */
   pause(ref: string, o?: Call): Promise<Node>
   /**

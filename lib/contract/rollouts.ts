@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import type { ServiceSpec } from '../model/service.js'
-import type { ServicePlan } from '../model/service-plan.js'
+import type { DrainedService, FieldChange, ServicePlan } from '../model/service-plan.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
 import { byRef, count, ref, shortText, spec } from './schemas.js'
@@ -26,6 +26,10 @@ export interface ServiceVersion {
   readonly secrets: readonly string[]
   /** Names of the configs that the version needs. */
   readonly configs: readonly string[]
+  /** With the option `changes`: how the version differs from the kept version before it. Absent for the oldest. */
+  readonly changes?: readonly FieldChange[]
+  /** With the option `changes`: what a rollback to the version would change now. Absent for the current version. */
+  readonly changesOnRollback?: readonly FieldChange[]
   /** Set if a manager without a quorum answered. */
   readonly stale?: boolean
 }
@@ -38,8 +42,8 @@ export interface ServiceRollouts {
    * ERR_SKEIN_INVALID_OPTION if `to` is not kept
    */
   rollback(ref: string, o?: WaitingCall & { readonly to?: number }): Promise<Service>
-  /** The current version and the kept versions, newest first. */
-  versions(ref: string, o?: Call): Promise<readonly ServiceVersion[]>
+  /** The current version and the kept versions, newest first. `changes` adds their differences, without secret values. */
+  versions(ref: string, o?: Call & { readonly changes?: boolean }): Promise<readonly ServiceVersion[]>
   /** Replaces no further slot. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
   pauseRollout(ref: string, o?: Call): Promise<Service>
   /** Continues a paused rollout, and tries its failed slots again. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
@@ -91,14 +95,24 @@ export const rolloutVerbs = {
     keyRole: 'deployer',
     level: 5,
   }),
+  /** Releases before 0.5.0 refuse `changes`. */
   'rollouts.versions': verb({
-    params: byRef,
+    params: v.strictObject({ ref, changes: v.optional(v.boolean()) }),
     result: returns<{ readonly items: readonly ServiceVersion[]; readonly stale?: boolean }>(),
     effect: 'read',
     stale: 'marked',
     access: 'everybody',
     keyRole: 'viewer',
     level: 3,
+  }),
+  'nodes.planDrain': verb({
+    params: byRef,
+    result: returns<{ readonly items: readonly DrainedService[] }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: 5,
   }),
   'rollouts.plan': verb({
     params: v.strictObject({

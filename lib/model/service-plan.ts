@@ -23,6 +23,12 @@ export interface ServicePlan {
   readonly unplaced?: Unplaced
 }
 
+/** What the drain of a node would do to one service that has tasks on it. */
+export interface DrainedService extends Pick<ServicePlan, 'name' | 'steps' | 'isCut' | 'leastRunning' | 'unplaced'> {
+  /** The service's namespace. Absent in `default`. */
+  readonly namespace?: string
+}
+
 /** The values of environment variables are left out, because they may be secret. */
 export interface FieldChange {
   /** Such as `task.env.LOG_LEVEL`. */

@@ -209,7 +209,7 @@ function plainCalls(state: FakeState): PlainCalls {
     get everywhere() {
       return { services: this.services, tasks: this.tasks, transfers: tooOld }
     },
-    access: { create: needsPeers, list: needsPeers, revoke: needsPeers },
+    access: { create: needsPeers, list: needsPeers, self: needsPeers, revoke: needsPeers },
     audit: needsPeers,
     namespaces: {
       check: async () => tooOld(),
@@ -362,6 +362,7 @@ function plainCalls(state: FakeState): PlainCalls {
         return listOf(state.nodes)
       },
       checkHosts: async () => [],
+      planDrain: needsPeers,
       async drain(ref) {
         heard('nodes.drain', ref)
         return { ...find('node', state.nodes, ref), availability: 'drain' }

@@ -23,7 +23,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
     'no key',
   ],
   [/^(volumes\.evacuate|blobs\.check)$/, 'the cluster’s admin'],
-  [/^(status|watch|namespaces\.(get|list))$/, keyRoles],
+  [/^(status|watch|access\.self|namespaces\.(get|list))$/, keyRoles],
   [
     /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|(configs|images|certificates|problems)\.list|tasks\.(stats|why))$/,
     [viewer, deployer, admin],

@@ -5,11 +5,12 @@ import type { Node } from '../../contract/nodes.js'
 import { driverTroubles } from '../../model/driver-status.js'
 import { ofKind } from '../../model/generic.js'
 import { softwareOf } from '../../model/level.js'
-import { allNamespaces } from '../../model/namespace.js'
+import { allNamespaces, qualifiedName } from '../../model/namespace.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration, gathered } from '../flags.js'
 import { namespaceColumn } from '../output.js'
+import { planLines } from '../plan-text.js'
 import { type Column, labelTexts } from '../print.js'
 import { shownCall } from '../progress.js'
 import type { Session } from '../session.js'
@@ -32,6 +33,7 @@ export function addNodeCommands(program: Command, act: Act): void {
       '--move-volumes',
       'first move its volumes and bound directories to other nodes; this is waited for even with --detach',
     )
+    .option('--plan', 'show where its tasks would go, and change nothing')
     .action(act(drain))
   add('pause <node>', 'give it no new tasks; those that run stay').action(act(setAvailability('pause')))
   add('activate <node>', 'give it tasks again').action(act(setAvailability('activate')))
@@ -104,9 +106,22 @@ async function inspect(session: Session, ref: string): Promise<ExitCode> {
 async function drain(
   session: Session,
   ref: string,
-  { detach = false, hold, moveVolumes }: WaitOptions & { readonly hold?: number; readonly moveVolumes?: boolean },
+  {
+    detach = false,
+    hold,
+    moveVolumes,
+    plan,
+  }: WaitOptions & { readonly hold?: number; readonly moveVolumes?: boolean; readonly plan?: boolean },
 ): Promise<ExitCode> {
   const { nodes } = await session.cluster()
+  if (plan) {
+    const plans = await nodes.planDrain(ref, session.call)
+    const lines = plans.flatMap((each) =>
+      planLines({ ...each, name: qualifiedName(each, each.name), action: 'update', changes: [] }),
+    )
+    session.output.value(plans, lines.join('\n') || `${ref} runs no task`, [])
+    return exitCodes.done
+  }
   const begin = async (): Promise<Node> => {
     using progress = new TransferProgress(session)
     const moves = moveVolumes && { moveVolumes, onProgress: progress.onProgress }

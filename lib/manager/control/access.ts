@@ -51,6 +51,10 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
       )
       return { items: keys.map(present), version: view().version, stale: false }
     },
+    'access.self': async (_, { principal }) => {
+      const record = principal.key && view().accessKey(principal.key.id)
+      return record === undefined ? {} : { key: present(record) }
+    },
     'access.revoke': ({ ref }, context) =>
       once(context, () => submit([{ op: 'access.revoke', id: findKey(keysFor(view(), context), ref).id }], context)),
     'access.used': async ({ ids }, context) => {

@@ -45,7 +45,7 @@ function nodeFor(view: View, namespace: string, node: Node): Node {
 }
 
 /** Searches the whole answer, so that no new verb or field can hand out a spec with its values. */
-function withoutValues(value: unknown, field?: string): unknown {
+export function withoutValues(value: unknown, field?: string): unknown {
   if (Array.isArray(value)) return value.map((item) => withoutValues(item))
   if (typeof value !== 'object' || value === null || value instanceof Date || value instanceof Uint8Array) return value
   const shown = (name: string, inner: unknown): unknown =>

@@ -7,15 +7,24 @@ import type { rolloutVerbs } from '../../contract/rollouts.js'
 import type { Sight } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { ServiceSpec } from '../../model/service.js'
-import { newTry, promotionOps, rehearse, requestedAbort, requestedRollback } from '../../orchestrator/index.js'
+import {
+  newTry,
+  promotionOps,
+  refuseDrainOverBudget,
+  rehearse,
+  rehearseDrain,
+  requestedAbort,
+  requestedRollback,
+} from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
-import { findService } from '../../store/index.js'
+import { findNode, findService } from '../../store/index.js'
 import { within } from '../../store/within.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import { refuseEndState } from './end-state.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { presentService } from './present.js'
 import { presentVersions } from './present-rollout.js'
+import { withChanges } from './version-changes.js'
 import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
@@ -45,7 +54,17 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       })
       return shown(ref, context)
     },
-    'rollouts.versions': async ({ ref }, context) => ({ items: presentVersions(view(), find(ref, context)) }),
+    'rollouts.versions': async ({ ref, changes }, context) => {
+      const service = find(ref, context)
+      const items = presentVersions(view(), service)
+      return { items: changes ? withChanges(view(), service, items) : items }
+    },
+    'nodes.planDrain': async ({ ref }, context) => {
+      const node = findNode(view(), ref)
+      refuseDrainOverBudget(view(), node)
+      const options = { version: view().version, nowMs: store.time.peek(), missing: 'refuse' } as const
+      return { items: await inSlices(rehearseDrain(store.rows(), node, options), clock, context) }
+    },
     'rollouts.plan': async ({ specs: given, missing, removed = [] }, context) => {
       const specs: ServiceSpec[] = []
       for (const spec of given) {

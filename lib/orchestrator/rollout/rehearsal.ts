@@ -9,8 +9,9 @@ import { openCanaryOf } from '../../model/canary.js'
 import type { TaskObservation } from '../../model/command.js'
 import { secretsOfRoutes } from '../../model/http-route.js'
 import { inNamespace } from '../../model/namespace.js'
+import type { Node } from '../../model/node.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
-import type { ServicePlan } from '../../model/service-plan.js'
+import type { DrainedService, ServicePlan } from '../../model/service-plan.js'
 import { isTerminal, rank, type Task, type TaskState } from '../../model/task.js'
 import { type PlacementReport, placementSteps } from '../../scheduler/index.js'
 import { applyCommand } from '../../store/apply.js'
@@ -27,7 +28,7 @@ import { earlier } from '../plan.js'
 import { planService } from '../replicated.js'
 import { isMeantToRun, nodeIsGone } from '../task-facts.js'
 import { changedFields } from './changed-fields.js'
-import { refuseUpdateOverBudget } from './drain.js'
+import { drainOps, refuseUpdateOverBudget } from './drain.js'
 import { promotionOps } from './rollback.js'
 import { StepLog } from './step-log.js'
 import { unplacedOf } from './unplaced.js'
@@ -60,6 +61,17 @@ export function* rehearse(
     plans.push(yield* stage.play(spec))
   }
   return plans
+}
+
+/** Plans the drain of a node, one service after the other. Yields wherever the caller may pause. */
+export function* rehearseDrain(
+  rows: Iterable<Row>,
+  node: Node,
+  options: RehearsalOptions,
+): Generator<void, readonly DrainedService[]> {
+  const stage = new Stage(options)
+  for (const row of rows) yield stage.copy(row)
+  return yield* stage.drain(node)
 }
 
 const most = Number.MAX_SAFE_INTEGER
@@ -135,6 +147,20 @@ class Stage {
       ...log.summary(),
       ...(unplaced && { unplaced }),
     }
+  }
+
+  *drain(node: Node): Generator<void, readonly DrainedService[]> {
+    const tables = this.#tables
+    const ids = new Set([...tables.tasksOfNode(node.id)].filter(isMeantToRun).map(({ service }) => service))
+    this.#apply([{ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(tables, node, undefined, undefined)])
+    const plans: DrainedService[] = []
+    for (const { id, spec, specVersion, namespace } of [...ids].flatMap((id) => tables.service(id) ?? [])) {
+      const log = new StepLog(tables, id)
+      const unplaced = unplacedOf(tables, id, yield* this.#playOut(id, log, specVersion))
+      const plan = { name: spec.name, ...inNamespace(namespace), ...log.summary(), ...(unplaced && { unplaced }) }
+      if (plan.steps.length > 0 || unplaced) plans.push(plan)
+    }
+    return plans
   }
 
   /**

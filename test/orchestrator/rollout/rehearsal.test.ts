@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { ServiceSpec } from '../../../lib/model/service.js'
 import type { ServicePlan } from '../../../lib/model/service-plan.js'
-import { rehearse } from '../../../lib/orchestrator/index.js'
+import { rehearse, rehearseDrain } from '../../../lib/orchestrator/index.js'
 import { served, World } from './world.js'
 
 function plans({ tables, nowMs }: World, specs: readonly ServiceSpec[], missing: 'refuse' | 'assume' = 'refuse') {
@@ -42,6 +42,23 @@ t.test('a plan changes nothing, and says what the rollout then does', async (t) 
     made.steps.toSorted((a, b) => a.slot - b.slot).map(({ to }) => to),
   )
   t.match(plan(world, 'v2', change), { action: 'none', steps: { length: 0 }, changes: { length: 0 } })
+})
+
+t.test('the plan of a drain says where each task goes, and which tasks no other node can take', async (t) => {
+  const drainPlan = ({ tables, nowMs }: World) => {
+    const work = rehearseDrain(tables.rows(), tables.nodeByName('n1')!, { version: tables.version, nowMs, missing: 'refuse' })
+    for (let next = work.next(); ; next = work.next()) if (next.done) return next.value
+  }
+  const world = new World({ replicas: 2, ...served })
+  const before = [...world.tables.rows()]
+  const moved = { action: 'move', task: 'web.1', from: 'n1', to: 'n3', order: 'start-first' }
+  t.match(drainPlan(world), {
+    length: 1,
+    0: { name: 'web', steps: { length: 1, 0: moved }, leastRunning: 2, unplaced: undefined },
+  })
+  t.strictSame([...world.tables.rows()], before)
+  const [pinned] = drainPlan(new World({ replicas: 1, placement: { constraints: ['node.hostname == host-n1'] } }))
+  t.match(pinned, { steps: [{ action: 'stop', from: 'n1' }], leastRunning: 0, unplaced: { count: 1, why: /constraint/ } })
 })
 
 t.test('a plan shows stops and interruptions', async (t) => {

@@ -1,0 +1,30 @@
+/** The differences between a service's versions, in a form that every reader may see. Pure. */
+import type { ServiceVersion } from '../../contract/rollouts.js'
+import type { Service, ServiceSpec } from '../../model/service.js'
+import type { FieldChange } from '../../model/service-plan.js'
+import { changedFields } from '../../orchestrator/index.js'
+import type { View } from '../../store/view.js'
+import { withoutValues } from './censor.js'
+
+/** @param versions Newest first. */
+export function withChanges(view: View, service: Service, versions: readonly ServiceVersion[]): readonly ServiceVersion[] {
+  const specOf = ({ specVersion, isCurrent }: ServiceVersion): ServiceSpec =>
+    (isCurrent ? undefined : view.spec(service.id, specVersion)?.source) ?? service.spec
+  const isNoScale = ({ path }: FieldChange): boolean => path !== 'mode.replicas'
+  return versions.map((version, at) => {
+    const before = versions[at + 1]
+    const keepsScale = (service.scaledVersion ?? 0) > version.specVersion
+    const onRollback = shownChanges(service.spec, specOf(version)).filter((change) => !keepsScale || isNoScale(change))
+    return {
+      ...version,
+      ...(before && { changes: shownChanges(specOf(before), specOf(version)).filter(isNoScale) }),
+      ...(!version.isCurrent && { changesOnRollback: onRollback }),
+    }
+  })
+}
+
+/** Values come from the censored specs. A change that only the real specs show keeps its path and has no values. */
+function shownChanges(from: ServiceSpec, to: ServiceSpec): readonly FieldChange[] {
+  const open = new Map(changedFields(withoutValues(from), withoutValues(to)).map((change) => [change.path, change]))
+  return changedFields(from, to).map(({ path, type }) => open.get(path) ?? { path, type })
+}
