@@ -167,6 +167,7 @@ export {
 export type { KeyRole } from './model/access-key.js'
 export type { Autoscale, AutoscaleMetric, ScalingObstacle } from './model/autoscale.js'
 export type { CanaryPolicy, RequestCount, VersionCounts } from './model/canary.js'
+export type { DashboardOptions } from './model/dashboard-options.js'
 export type { HealthCheck, ReadyCheck } from './model/health.js'
 export type { AcmeOptions, Route } from './model/http-route.js'
 export type { Schedule, ServiceMode } from './model/mode.js'
@@ -186,10 +187,19 @@ export type {
   StickyCookie,
 } from './model/route-options.js'
 export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/service.js'
-export type { FieldChange, PlannedStep, ServicePlan } from './model/service-plan.js'
+export type { DrainedService, FieldChange, PlannedStep, ServicePlan } from './model/service-plan.js'
 export type { SettingGroup } from './model/tenant.js'
 export type { TransferKind, TransferPhase } from './model/transfer.js'
 export type { VolumeBackup } from './model/volume-backup.js'
 export { type RestoredCluster, type RestoreOptions, restoreBackup } from './offline/index.js'
-export { createPeer, type Dashboard, type Metrics, type Peer, type PeerEvents, type PeerOptions } from './peer/index.js'
+export {
+  createPeer,
+  type Dashboard,
+  type Metrics,
+  type Peer,
+  type PeerEvents,
+  type PeerOptions,
+  type ServedDashboard,
+  serveDashboard,
+} from './peer/index.js'
 export { makeFoundingToken } from './security/index.js'

@@ -1,49 +1,63 @@
-// A real cluster for the dashboard's picture: a rollout under way, a failed task and tasks that fit nowhere.
-import { once } from 'node:events'
-import { createPeer, inlineDriver } from '../dist/lib/index.js'
+// A real cluster for the dashboard's picture: services under load, a canary, a service that sleeps, and two problems.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createPeer } from '../dist/lib/index.js'
 import { openPage } from '../dist/test/support/browser.js'
 
-const functions = {
-  async serve({ log, signal }) {
-    log('listening')
-    await once(signal, 'abort')
-  },
-  async crash({ log }) {
-    log('Error: SMTP_URL is not set')
-    return 1
-  },
-}
+const server = `console.log('listening')
+require('http').createServer((_, response) => setTimeout(() => response.end(), Math.random() * 30)).listen(process.env.PORT)`
 
 export async function dashboardScene(browser, path, look) {
-  const peers = []
+  const { peers, stop } = await startScene()
   try {
-    for (const name of ['m1', 'm2', 'm3', 'w1', 'w2', 'w3']) {
-      const join = await peers[0]?.invite(name.startsWith('m') ? 'manager' : 'worker')
-      peers.push(await createPeer({ name, join, dashboard: {}, drivers: [inlineDriver({ functions })] }))
-    }
-    const [{ services, nodes, dashboard }] = peers
-    const { cpuNanos, memoryBytes } = (await nodes.get('m1')).description.resources
-    const create = (name, replicas, share, { run = 'serve', ...spec } = {}) => {
-      const reserve = { cpus: (share * cpuNanos) / 2e9, memoryBytes: Math.floor(share * memoryBytes) }
-      return services.create({
-        name,
-        mode: { replicas },
-        task: { driver: 'inline', command: [run], resources: { reserve } },
-        ...spec,
-      })
-    }
-    await create('db', 2, 0.25)
-    await create('api', 8, 0.1, { labels: { team: 'shop' }, update: { parallelism: 3, monitorMs: 100, delayMs: 120_000 } })
-    await create('web', 12, 0.05)
-    await create('render', 2, 0.1, { placement: { constraints: ['node.labels.gpu == yes'] } })
-    await create('mailer', 1, 0.05, { run: 'crash', restart: { when: 'none' } })
-    const { page } = await openPage(browser, dashboard.link({ operate: true }), look)
-    await page.getByText('8 / 8').waitFor()
-    await services.update('api', (spec) => ({ ...spec, task: { ...spec.task, env: { RELEASE: '2' } } }))
-    await page.getByText(/[1-7] of 8 updated,/).waitFor()
-    await page.getByText('SMTP_URL').waitFor()
+    const { page } = await openPage(browser, peers[0].dashboard.link({ operate: true }), look)
+    for (const text of ['asleep', 'canary', 'Latency', 'mailer']) await page.getByText(text).first().waitFor()
     await page.screenshot({ path, animations: 'disabled' })
   } finally {
-    await Promise.all(peers.map((peer) => peer.stop()))
+    await stop()
+  }
+}
+
+export async function startScene() {
+  const peers = []
+  const stopping = new AbortController()
+  const stop = () => {
+    stopping.abort()
+    return Promise.all(peers.map((peer) => peer.stop()))
+  }
+  try {
+    for (const name of ['m1', 'm2', 'm3']) {
+      const join = await peers[0]?.invite('manager')
+      peers.push(await createPeer({ name, join, dashboard: {}, publishAddress: '127.0.0.1', httpPort: 0, httpsPort: 0 }))
+    }
+    const [{ services }] = peers
+    const serving = { task: { command: ['node', '-e', server] }, ports: [{ published: 0 }], update: { monitorMs: 100 } }
+    const create = (name, spec) => services.create({ name, ...spec })
+    await create('render', { task: { command: ['sleep', '600'] }, placement: { constraints: ['node.labels.gpu == yes'] } })
+    await create('mailer', { task: { command: ['sh', '-c', 'echo SMTP_URL is not set >&2; exit 1'] }, restart: { when: 'none' } })
+    await create('docs', { ...serving, autoscale: { min: 0, max: 2, downAfterMs: 1_000 } })
+    const loaded = [
+      await create('web', { ...serving, autoscale: { min: 4, max: 10, requestsPerSecond: 50 } }),
+      await create('api', { ...serving, mode: { replicas: 3 } }),
+    ]
+    await services.wait(loaded)
+    await services.update('api', (spec) => ({
+      ...spec,
+      task: { ...spec.task, env: { RELEASE: '2' } },
+      update: { ...spec.update, canary: { replicas: 1, promote: 'manual' } },
+    }))
+    for (const [at, { id }] of loaded.entries()) void load((await services.addresses(id))[0], 20 + 60 * at, stopping.signal)
+    // The figures need some seconds of load.
+    await sleep(12_000)
+    return { peers, stop }
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+async function load(url, pauseMs, signal) {
+  while (!signal.aborted) {
+    void fetch(url).catch(() => undefined)
+    await sleep(pauseMs)
   }
 }

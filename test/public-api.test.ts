@@ -13,6 +13,7 @@ const exported: Readonly<Record<string, readonly string[]>> = {
     'makeFoundingToken',
     'processDriver',
     'restoreBackup',
+    'serveDashboard',
     'writeBackup',
   ],
   '../lib/drivers/index.js': ['DriverRegistry', 'dockerDriver', 'inlineDriver', 'processDriver'],

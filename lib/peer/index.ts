@@ -6,4 +6,5 @@
  */
 export type { PeerOptions } from './options.js'
 export { createPeer, createPeerOver } from './peer.js'
+export { type ServedDashboard, serveDashboard } from './serve-dashboard.js'
 export type { Dashboard, Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'

@@ -13,6 +13,7 @@ import { processDriver } from '../drivers/process/process-driver.js'
 import { checkMachines } from '../machines/index.js'
 import { isAddressRange } from '../model/address-ranges.js'
 import { checkLabels, checkNodeName } from '../model/check-node.js'
+import { type DashboardOptions, dashboardKeysWords, dashboardOptionsSchema } from '../model/dashboard-options.js'
 import { driverAbilities } from '../model/driver-abilities.js'
 import { declaredIds, type GenericIds } from '../model/generic.js'
 import type { AcmeOptions, HttpPorts } from '../model/http-route.js'
@@ -95,8 +96,8 @@ export interface PeerOptions {
   readonly logs?: { readonly keepMs?: number; readonly bytesMax?: number }
   /** Default: warnings and errors go to stderr, at most ten lines in ten seconds, and everything to `DEBUG=skein:*`. */
   readonly logger?: Logger
-  /** Serves the dashboard; `peer.dashboard.link()` is the way in. `listen` is host:port, by default a free port on loopback. */
-  readonly dashboard?: { readonly listen?: string }
+  /** Serves the dashboard; `peer.dashboard.link()` or an access key is the way in. */
+  readonly dashboard?: DashboardOptions
   /** Serves /metrics, /livez and /readyz on host:port, without authentication. */
   readonly monitoring?: { readonly listen: string }
   /** Stops the peer when aborted. */
@@ -207,7 +208,7 @@ const schema = v.strictObject({
     ),
   ),
   logger: v.optional(v.custom<Logger>(isLogger, loggerWords)),
-  dashboard: v.optional(v.strictObject({ listen: v.optional(address) })),
+  dashboard: v.optional(dashboardOptionsSchema),
   monitoring: v.optional(v.strictObject({ listen: address })),
   signal: v.optional(v.instance(AbortSignal)),
   timing: v.optional(timing),
@@ -253,7 +254,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     const issue = result.issues[0]
     const option = v.getDotPath(issue) ?? 'options'
     // Errors get logged and forwarded, so omit the value: it may be a secret, whatever its type.
-    if (option === 'join' || option === 'passphrase' || /^acme\.(?:externalAccount|dnsCommand)/.test(option))
+    if (option === 'join' || option === 'passphrase' || /^(?:acme\.(?:externalAccount|dnsCommand)|dashboard\.tls)/.test(option))
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${issue.message}`, { option })
     const words = issue.type === 'strict_object' ? unknownOption(option) : `${issue.message}, got ${issue.received}`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${words}`, { option, got: issue.received })
@@ -314,8 +315,9 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
 }
 
 function unknownOption(path: string): string {
-  if (/^(dashboard|monitoring)(\.|$)/.test(path)) return "expected { listen: 'host:port' } and no other key"
   if (/^logs(\.|$)/.test(path)) return 'expected { keepMs, bytesMax } and no other key'
+  if (/^dashboard(\.|$)/.test(path)) return dashboardKeysWords
+  if (/^monitoring(\.|$)/.test(path)) return "expected { listen: 'host:port' } and no other key"
   const isTiming = path.startsWith('timing.')
   const known = Object.keys(isTiming ? timing.entries : schema.entries)
   const near = nearest(isTiming ? path.slice('timing.'.length) : path, known)

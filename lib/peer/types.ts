@@ -34,6 +34,8 @@ export interface Metrics {
 export interface Dashboard {
   /** host:port, with the port that was bound. */
   readonly address: string
+  /** The page's address on this host. An access key signs in there. */
+  readonly url: string
   /**
    * Makes a link that works once, within 15 minutes. The page only reads, unless `operate` is true.
    * @throws ERR_SKEIN_FORBIDDEN for `operate` on a worker

@@ -1,6 +1,7 @@
 /** A peer's optional HTTP servers. Their code is loaded only if an option asks for them. */
 import type { Clock } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
+import { connect } from '../client/connect.js'
 import type { Ingress } from '../ingress/index.js'
 import type { Manager } from '../manager/index.js'
 import { allNamespaces } from '../model/namespace.js'
@@ -14,7 +15,7 @@ import type { Dashboard, Peer } from './types.js'
 
 interface WebWorld {
   readonly peer: Peer & { readonly failure: unknown }
-  readonly options: Pick<ResolvedPeerOptions, 'dashboard' | 'monitoring'>
+  readonly options: Pick<ResolvedPeerOptions, 'dashboard' | 'monitoring' | 'httpPorts'>
   readonly clock: Clock
   manager(): Manager | undefined
   ingress(): Ingress | undefined
@@ -58,14 +59,15 @@ export class WebServers {
       const words = 'a worker’s key cannot operate the cluster; make this link on a manager'
       throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role, verb: 'dashboard.link' })
     }
-    return { address: server.address, link }
+    return { address: server.address, url: server.url, link }
   }
 
   async #serveDashboard(): Promise<void> {
     const { options, peer, clock } = this.#world
     if (options.dashboard === undefined) return
     const { serveDashboard } = await import('../web/dashboard/server.js')
-    this.#dashboard = await serveDashboard({ cluster: peer.namespace(allNamespaces), clock, listen: options.dashboard.listen })
+    const { dashboard, httpPorts } = options
+    this.#dashboard = await serveDashboard({ ...dashboard, cluster: peer.namespace(allNamespaces), clock, connect, httpPorts })
   }
 
   async #serveMonitoring(): Promise<void> {

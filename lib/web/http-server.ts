@@ -1,7 +1,8 @@
 /** The HTTP plumbing of the dashboard and the monitoring endpoints. */
 import { once } from 'node:events'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createServer, type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { formatHostPort, parseHostPort } from '../base/host-port.js'
 
@@ -12,12 +13,20 @@ export interface HttpServer {
   stop(): Promise<void>
 }
 
+interface HttpExtras {
+  readonly tls?: { readonly cert: string | Uint8Array; readonly key: string | Uint8Array } | undefined
+  /** Takes over the connection of a WebSocket. An error becomes the response, so throw only before the handshake. */
+  readonly upgrade?: (request: IncomingMessage, socket: Duplex, head: Buffer) => Promise<void>
+}
+
 /** Keeps HTTP clients from using up the file descriptors of a peer. */
 const connectionsMax = 256
+const timeouts = { headersTimeout: 10_000, requestTimeout: 10_000 }
 
 const statusOfCode: Readonly<Record<string, number>> = {
   ERR_SKEIN_INVALID_OPTION: 400,
   ERR_SKEIN_INVALID_SPEC: 400,
+  ERR_SKEIN_BAD_ACCESS_KEY: 401,
   ERR_SKEIN_FORBIDDEN: 403,
   ERR_SKEIN_NOT_FOUND: 404,
   ERR_SKEIN_PRECONDITION: 409,
@@ -33,16 +42,30 @@ export async function serveHttp(
   option: string,
   listen: string,
   handle: (request: IncomingMessage, response: ServerResponse, path: string) => Promise<void>,
+  { tls, upgrade }: HttpExtras = {},
 ): Promise<HttpServer> {
-  const server = createServer({ headersTimeout: 10_000, requestTimeout: 10_000 }, (request, response) => {
+  const server = tls ? await createTlsServer(option, tls) : createServer(timeouts)
+  const connections = limitConnections(server)
+  server.on('request', (request, response) => {
+    connections.count(request.socket, 1)
+    response.on('close', () => connections.count(request.socket, -1))
     response.setHeader('cache-control', 'no-store').setHeader('x-content-type-options', 'nosniff')
     const [path = ''] = (request.url ?? '').split('?')
     handle(request, response, path).catch((error: unknown) => {
       if (response.headersSent) response.destroy()
-      else sendJson(response, error instanceof SkeinError ? (statusOfCode[error.code] ?? 503) : 500, { error: messageOf(error) })
+      else sendJson(response, statusOf(error), { error: messageOf(error) })
     })
   })
-  limitConnections(server)
+  if (upgrade)
+    server.on('upgrade', (request, socket, head) => {
+      connections.count(request.socket, 1)
+      socket.on('error', () => socket.destroy())
+      upgrade(request, socket, head).catch((error: unknown) => {
+        const status = statusOf(error)
+        const answer = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nconnection: close\r\ncontent-type: text/plain; charset=utf-8`
+        socket.end(`${answer}\r\n\r\n${messageOf(error)}\n`, () => socket.destroy())
+      })
+    })
   try {
     const at = parseHostPort(listen)
     if (at === undefined) throw new Error('expected host:port')
@@ -54,31 +77,59 @@ export async function serveHttp(
   const { address: host, port } = server.address() as AddressInfo
   return {
     address: formatHostPort({ host, port }),
-    stop: () => new Promise((resolve) => server.close(() => resolve()).closeAllConnections()),
+    stop: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve())
+        connections.closeAll()
+      }),
   }
 }
 
-/** At the limit, the connection that has been idle longest makes room. Otherwise idle clients could make every probe fail. */
-function limitConnections(server: Server): void {
-  /** The number of open requests of each connection, the least recently used first. */
-  const open = new Map<Socket, number>()
-  const count = (socket: Socket, by: number): void => {
-    const requests = open.get(socket) ?? 0
-    if (open.delete(socket)) open.set(socket, requests + by)
+async function createTlsServer(option: string, { cert, key }: NonNullable<HttpExtras['tls']>): Promise<Server> {
+  const https = await import('node:https')
+  try {
+    return https.createServer({ ...timeouts, handshakeTimeout: 10_000, cert: Buffer.from(cert), key: Buffer.from(key) })
+  } catch (cause) {
+    const words = `${option}.tls: expected a certificate and its private key, both as PEM: ${messageOf(cause)}`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: `${option}.tls` }, { cause })
   }
+}
+
+function statusOf(error: unknown): number {
+  return error instanceof SkeinError ? (statusOfCode[error.code] ?? 503) : 500
+}
+
+/** At the limit, the connection that has been idle longest makes room. Otherwise idle clients could make every probe fail. */
+function limitConnections(server: Server) {
+  /** The least recently used first. A request over TLS has another socket than its connection, so the key is the remote end. */
+  const open = new Map<string, { readonly socket: Socket; requests: number }>()
+  const keyOf = ({ remoteAddress, remotePort, localAddress }: Socket): string => `${remoteAddress} ${remotePort} ${localAddress}`
   server.on('connection', (socket: Socket) => {
-    open.set(
-      socket.on('close', () => open.delete(socket)),
-      0,
-    )
+    const key = keyOf(socket)
+    open.set(key, { socket, requests: 0 })
+    socket.on('close', () => open.get(key)?.socket === socket && open.delete(key))
     if (open.size <= connectionsMax) return
-    const [idle = socket] = [...open].find(([, requests]) => requests === 0) ?? []
-    open.delete(idle.destroy())
+    const [idle = key] = [...open].find(([, { requests }]) => requests === 0) ?? []
+    open.get(idle)?.socket.destroy()
+    open.delete(idle)
   })
-  server.on('request', ({ socket }, response) => {
-    count(socket, 1)
-    response.on('close', () => count(socket, -1))
-  })
+  return {
+    count(socket: Socket, by: number): void {
+      const key = keyOf(socket)
+      const connection = open.get(key)
+      if (connection === undefined) return
+      connection.requests += by
+      open.delete(key)
+      open.set(key, connection)
+    },
+    closeAll(): void {
+      for (const { socket } of open.values()) socket.destroy()
+    },
+  }
+}
+
+export function queryOf({ url = '' }: IncomingMessage): URLSearchParams {
+  return new URLSearchParams(/\?.*/.exec(url)?.[0])
 }
 
 export function sendJson(response: ServerResponse, status: number, body: object): void {

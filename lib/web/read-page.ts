@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import nodeModule from 'node:module' // the banner of a bundled app declares the name createRequire itself
+import { dirname, join } from 'node:path'
 import { SkeinError } from '../base/errors.js'
 
 /** Reads a page that scripts/pages.mjs built. `policy` is the value for its Content-Security-Policy header. */
@@ -8,6 +9,11 @@ export async function readPage(name: 'raft-lab' | 'dashboard'): Promise<{ readon
   const [, policy] = /http-equiv="Content-Security-Policy" content="([^"]+)"/.exec(html)!
   // Browsers accept frame-ancestors only in a header.
   return { html, policy: `${policy}; frame-ancestors 'none'` }
+}
+
+/** Reads a script that a page loads only when it needs it. */
+export function readScript(page: 'dashboard', name: string): Promise<Buffer> {
+  return readFile(join(dirname(pathOf(page)), page, `${name}.js`))
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION in an app's bundle, which has skein's code but not its pages */

@@ -19,7 +19,7 @@ export const areas = [
   [
     'operation',
     'Nodes, certificates and backups',
-    'Nodes Status Authority Tokens Level Diagnosis ProblemList Webhooks BackupOptions writeBackup restoreBackup',
+    'Nodes serveDashboard Status Authority Tokens Level Diagnosis ProblemList Webhooks BackupOptions writeBackup restoreBackup',
   ],
   ['teams', 'Namespaces, access keys and the audit trail', 'Namespaces AuditEntry'],
   [

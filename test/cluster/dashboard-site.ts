@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import t from 'tap'
 import type { InlineFunction } from '../../lib/drivers/inline/inline-driver.js'
-import { createPeer, inlineDriver } from '../../lib/index.js'
+import { createPeer, inlineDriver, processDriver } from '../../lib/index.js'
 import { cliFile } from '../support/lab-peer.js'
 
 export const markup = '<img src=x onerror=alert(1)>'
@@ -36,7 +36,7 @@ export function skein(...args: string[]) {
 }
 
 async function start(name: string, join?: string) {
-  const peer = await createPeer({ name, join, dashboard: {}, drivers: [inlineDriver({ functions: { greet } })] })
+  const peer = await createPeer({ name, join, dashboard: {}, drivers: [inlineDriver({ functions: { greet } }), processDriver()] })
   undo.push(() => peer.stop())
   return peer
 }

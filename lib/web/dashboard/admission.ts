@@ -31,16 +31,21 @@ export class Admission {
   accessOf(token: string): Access | undefined {
     return this.#sessions.get(digestOf(token))
   }
+
+  end(token: string): void {
+    this.#sessions.delete(digestOf(token))
+  }
 }
 
-function issue<T>(kept: Map<string, T>, value: T): string {
+/** Stores the value under a new secret, and returns the secret. */
+export function issue<T>(kept: Map<string, T>, value: T, countMax = keptMax): string {
   const secret = randomBytes(24).toString('base64url')
   kept.set(digestOf(secret), value)
   const [oldest = ''] = kept.keys()
-  if (kept.size > keptMax) kept.delete(oldest)
+  if (kept.size > countMax) kept.delete(oldest)
   return secret
 }
 
-function digestOf(secret: string): string {
+export function digestOf(secret: string): string {
   return createHash('sha256').update(secret).digest('hex')
 }

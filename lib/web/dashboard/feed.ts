@@ -4,11 +4,11 @@
  */
 import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../base/clock.js'
-import { messageOf } from '../../base/errors.js'
+import { isSkeinError, messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { Cluster } from '../../contract/cluster.js'
-import type { EventRow, Rows } from './protocol.js'
-import { eventRow, nodeRow, serviceRow, statusRow, taskRows } from './rows.js'
+import type { EventRow, ProblemRow, Rows } from './protocol.js'
+import { eventRow, nodeRow, problemRows, remarkRow, serviceRow, statusRow, taskRows, usageRow } from './rows.js'
 import { Tables } from './tables.js'
 
 /** The shortest pause between two reads. A lost leader shows at most this much later than the manager notices it. */
@@ -18,6 +18,8 @@ const restPerRowMs = 0.25
 /** Without a change, a list is read again after this many pauses. */
 const idleRests = 15
 const retryMs = 500
+const problemsEveryMs = 1_000
+const usageEveryMs = 2_000
 /** Task failures are counted apart, so that a crash loop cannot push out who changed what. */
 const eventsKept = { tasks: 50, others: 500 }
 
@@ -41,6 +43,8 @@ export class Feed {
     void this.#repeat('status', async () => {
       this.#publish('status', [statusRow(await cluster.clusterStatus({ signal, deadlineMs: 2_000 }))])
     })
+    void this.#repeat('problems', async () => this.#publish('problems', await this.#problems()), problemsEveryMs)
+    void this.#repeat('usage', () => this.#readUsage(), usageEveryMs)
     void this.#repeat('events', () => this.#followEvents())
     void this.#repeat('changes', async () => {
       for await (const { type } of cluster.watch({ kinds: ['node', 'service', 'task'], signal })) {
@@ -56,7 +60,7 @@ export class Feed {
     this.#keepListed(
       'services',
       () => cluster.services.list({}, { signal }),
-      (services) => services.map(serviceRow),
+      (services) => services.map((service) => serviceRow(service, this.#clock.wallMs())),
     )
     this.#keepListed(
       'tasks',
@@ -84,6 +88,23 @@ export class Feed {
     })
   }
 
+  async #problems(): Promise<readonly ProblemRow[]> {
+    try {
+      return problemRows(await this.#cluster.problems({ signal: this.#stopping.signal, deadlineMs: 5_000 }))
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+      return [remarkRow(0, 'The managers run a release that cannot list problems')]
+    }
+  }
+
+  /** Figures that cannot be read are absent. The other tables show why. */
+  async #readUsage(): Promise<void> {
+    const usage = await this.#cluster.usage.get({ signal: this.#stopping.signal }).catch(() => undefined)
+    const rows = usage ? [...usage.services, ...usage.nodes].map(usageRow) : []
+    this.#publish('usage', rows)
+    await pause(this.#clock, rows.length * restPerRowMs, this.#stopping.signal)
+  }
+
   async #followEvents(): Promise<void> {
     const kept: Record<keyof typeof eventsKept, EventRow[]> = { tasks: [], others: [] }
     let cancel: (() => void) | undefined
@@ -97,12 +118,12 @@ export class Feed {
   }
 
   /** Never rejects: the page shows an error until the next success. */
-  async #repeat(id: string, step: () => Promise<void>): Promise<void> {
+  async #repeat(id: string, step: () => Promise<void>, pauseMs = restMs): Promise<void> {
     const { signal } = this.#stopping
     while (!signal.aborted) {
       try {
         await step()
-        await pause(this.#clock, restMs, signal)
+        await pause(this.#clock, pauseMs, signal)
       } catch (error) {
         this.#faults.set(id, { id, why: messageOf(error) })
         this.tables.replace('faults', [...this.#faults.values()])

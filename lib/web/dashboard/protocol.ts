@@ -3,6 +3,21 @@
 export type Access = 'read' | 'operate'
 export type Tone = 'ok' | 'busy' | 'warn' | 'bad' | 'off'
 
+/** Who a session is, and which buttons its page gets. */
+export interface Identity {
+  readonly name: string
+  readonly mayOperate: boolean
+  readonly mayDrain: boolean
+  readonly mayOpenTerminal: boolean
+}
+
+/** The answer to `GET /api/session`. `identity` is absent without a session. */
+export interface Greeting {
+  /** The request came over TLS or loopback. Otherwise the page must not ask for an access key. */
+  readonly acceptsKeys: boolean
+  readonly identity: Identity | undefined
+}
+
 export interface Amounts {
   readonly cpus: number
   readonly memoryBytes: number
@@ -29,16 +44,21 @@ export interface NodeRow {
   /** A runtime driver can take no new task, for the reason in `why`. */
   readonly hasDriverTrouble: boolean
   readonly address: string
+  /** The host's name and system, and skein's release. */
+  readonly facts: readonly string[]
   readonly labels: readonly string[]
   readonly capacity: Amounts
   readonly reserved: Amounts
-  readonly load: { readonly cpu: number; readonly memoryFreeBytes: number; readonly lagMs: number } | undefined
 }
 
 export interface ServiceRow {
   readonly id: string
   readonly name: string
+  /** Qualified like `name`. */
+  readonly stack: string | undefined
   readonly mode: string
+  /** The range and targets of autoscaling, or a job's schedule. */
+  readonly policy: string | undefined
   /** The image, or the command. */
   readonly runs: string
   readonly labels: readonly string[]
@@ -46,7 +66,12 @@ export interface ServiceRow {
   readonly desired: number
   /** Running tasks; for a job, completed tasks. */
   readonly reached: number
-  readonly reserve: Amounts
+  /** Changes with each write of the service, and with each run of a job. The page then reads the details again. */
+  readonly revision: string
+  /** The changes that the cluster would accept now, the most urgent first. */
+  readonly verbs: readonly ServiceVerb[]
+  /** `lines`: the driver runs commands, but has no terminal. */
+  readonly shell: 'terminal' | 'lines' | undefined
   readonly state: string
   readonly tone: Tone
   readonly why: string
@@ -64,6 +89,43 @@ export interface TaskRow {
   readonly state: string
   readonly tone: Tone
   readonly why: string
+  readonly createdAtMs: number
+  /** The earlier attempts of this version in the slot that ended by themselves. `3+`: the history reaches no further. */
+  readonly restarts: string
+  readonly isRunning: boolean
+}
+
+export interface ProblemRow {
+  readonly id: string
+  /** The place in the cluster's list, which has the worst first. */
+  readonly rank: number
+  readonly tone: Tone
+  readonly title: string
+  readonly detail: string
+  readonly remedy: string
+  readonly sinceMs?: number
+  readonly isOld?: boolean
+  /** The id of the service or node that has the problem. */
+  readonly subject?: string | undefined
+  /** The ids of the subject, and of the services that suffer from the problem. */
+  readonly about: readonly string[]
+}
+
+/** A figure that is not measured is absent. */
+export interface Figures {
+  readonly cpus?: number
+  readonly memoryBytes?: number
+  readonly requestsPerSecond?: number
+  readonly errorsPerSecond?: number
+  readonly latencyMs?: number
+  readonly latencyP95Ms?: number
+  readonly hostCpus?: number
+  readonly hostMemoryBytes?: number
+}
+
+export interface UsageRow extends Figures {
+  /** The id of a service, a node or a task. */
+  readonly id: string
 }
 
 export interface EventRow {
@@ -83,6 +145,8 @@ export interface Rows {
   readonly services: ServiceRow
   readonly tasks: TaskRow
   readonly events: EventRow
+  readonly problems: ProblemRow
+  readonly usage: UsageRow
   /** The tables that cannot be read now, by name. */
   readonly faults: { readonly id: string; readonly why: string }
 }
@@ -100,12 +164,76 @@ export interface LogRow {
   /** The task's slot and node. */
   readonly source: string
   readonly isError: boolean
+  /** The line is from skein, and says why the answer is incomplete. */
+  readonly isNotice: boolean
   readonly text: string
 }
 
+export const logLinesMax = 1_000
+
+export interface VersionRow {
+  readonly version: number
+  readonly state: string
+  readonly tone: Tone
+  readonly replacedAtMs: number | undefined
+  /** The differences from the version before. Absent for the oldest version. */
+  readonly changes: readonly string[] | undefined
+  readonly changesOnRollback: readonly string[] | undefined
+}
+
+export interface RunRow {
+  readonly state: string
+  readonly tone: Tone
+  readonly atMs: number
+  readonly endedAtMs: number | undefined
+  readonly why: string
+}
+
+export interface ReleaseRow {
+  readonly number: number
+  readonly atMs: number
+  readonly state: string
+  readonly tone: Tone
+  readonly note: string
+  readonly changes: readonly string[]
+}
+
+/** One line of a plan. */
+export interface Line {
+  readonly tone: Tone
+  readonly text: string
+}
+
+export type Point = Figures & { readonly atMs: number }
+
+/** The answers to `GET /api/NAME/REF`. */
+export interface Reads {
+  readonly service: {
+    readonly urls: readonly string[]
+    readonly versions: readonly VersionRow[]
+    readonly runs: readonly RunRow[]
+  }
+  readonly stack: { readonly urls: readonly string[]; readonly releases: readonly ReleaseRow[] }
+  readonly stackRollback: readonly Line[]
+  readonly drain: readonly Line[]
+  /** Empty if the cluster keeps no hour, or the session may not see it. */
+  readonly history: readonly Point[]
+  readonly taskUsage: readonly UsageRow[]
+}
+
+export type ServiceVerb = 'scale' | 'restart' | 'run' | 'promote' | 'abort' | 'resume'
+
 export type Action =
   | { readonly verb: 'scale'; readonly target: string; readonly replicas: number }
-  | { readonly verb: 'restart' | 'rollback' | 'drain' | 'activate'; readonly target: string }
+  | { readonly verb: 'rollback'; readonly target: string; readonly to?: number }
+  | { readonly verb: 'rollbackStack'; readonly target: string; readonly to: number }
+  | { readonly verb: Exclude<ServiceVerb, 'scale'> | 'drain' | 'activate'; readonly target: string }
+
+/** The last message of a terminal. */
+export type TerminalEnd = { readonly exitCode: number } | { readonly why: string }
+
+/** The largest message to a terminal. The page cuts a longer paste into pieces. */
+export const terminalPieceBytes = 64 * 1024
 
 /** Streams send an empty line this often, so that the page can tell a quiet cluster from a dead connection. */
 export const heartbeatMs = 3_000

@@ -2,15 +2,18 @@
 import type { ClusterEvent } from '../../contract/events.js'
 import type { LogLine } from '../../contract/logs.js'
 import type { Node } from '../../contract/nodes.js'
-import type { Service } from '../../contract/service-state.js'
+import type { ProblemList } from '../../contract/problems.js'
+import type { Rollout, Service } from '../../contract/service-state.js'
 import type { Status } from '../../contract/status.js'
 import type { Task } from '../../contract/tasks.js'
+import { abilitiesOf, driverOf, isContainer } from '../../model/driver-abilities.js'
 import { clipped } from '../../model/event.js'
 import { modeName } from '../../model/mode.js'
 import { qualifiedName } from '../../model/namespace.js'
 import { isUnderWay } from '../../model/rollout.js'
+import { stackLabel } from '../../model/stack-label.js'
 import { isTerminal, parseTaskId, settledMs, waitingMessage } from '../../model/task.js'
-import type { EventRow, LogRow, NodeRow, ServiceRow, StatusRow, TaskRow } from './protocol.js'
+import type { EventRow, LogRow, NodeRow, ProblemRow, ServiceRow, ServiceVerb, StatusRow, TaskRow, UsageRow } from './protocol.js'
 
 type Condition = Pick<TaskRow, 'state' | 'tone' | 'why'>
 
@@ -19,48 +22,97 @@ export function statusRow({ cluster, name, leaderName, term, quorum }: Status): 
 }
 
 export function nodeRow(node: Node): NodeRow {
-  const { id, name, state, availability, why, address, reserved, load } = node
+  const { id, name, state, availability, why, address, reserved, description } = node
   const { cpuNanos = 0, memoryBytes = 0 } = node.description?.resources ?? {}
   const capacity = { cpus: cpuNanos / 1e9, memoryBytes }
   const role = node.raft === 'learner' ? 'learner' : node.role
   const hasDriverTrouble = Object.values(node.description?.driverStatus ?? {}).some(({ trouble }) => trouble !== undefined)
   const labels = labelTexts(node.labels)
-  return { id, name, role, state, availability, why, hasDriverTrouble, address, labels, capacity, reserved, load }
+  const facts = description ? [description.hostname, `${description.os} ${description.arch}`] : []
+  if (description?.software) facts.push(`skein ${description.software.version}`)
+  return { id, name, role, state, availability, why, hasDriverTrouble, address, facts, labels, capacity, reserved }
 }
 
-export function serviceRow(service: Service): ServiceRow {
+export function serviceRow(service: Service, wallMs: number): ServiceRow {
   const { id, name, spec, desired, rollout } = service
-  const { cpus = 0, memoryBytes = 0 } = spec.task.resources?.reserve ?? {}
+  const { [stackLabel]: stack, ...labels } = spec.labels ?? {}
+  const canExec = abilitiesOf(driverOf(spec.task)).exec
   return {
     id,
     name: qualifiedName(service, name),
-    mode: modeName(spec.mode),
+    stack: stack && qualifiedName(service, stack),
+    mode: spec.autoscale ? 'autoscaled' : modeName(spec.mode).replace('replicated-', '').replace('-', ' '),
+    policy: policyOf(service),
     runs: clipped(spec.task.image?.split('@')[0] ?? spec.task.command?.join(' ') ?? ''),
-    labels: labelTexts(spec.labels),
+    labels: labelTexts(labels),
     version: service.specVersion,
     desired,
     reached: service.job?.completed ?? service.ready ?? service.running,
-    reserve: { cpus, memoryBytes },
-    rollout: isUnderWay(rollout) || rollout?.phase === 'paused' ? rollout : undefined,
-    ...serviceCondition(service),
+    revision: `${service.version} ${rollout?.phase} ${service.job?.state} ${service.running > 0}`,
+    verbs: verbsOf(service),
+    shell: canExec ? (isContainer(spec.task) ? 'terminal' : 'lines') : undefined,
+    rollout: rollout && isOpen(rollout) ? { done: rollout.done, failed: rollout.failed, total: rollout.total } : undefined,
+    ...serviceCondition(service, wallMs),
   }
+}
+
+function isOpen(rollout: Rollout): boolean {
+  return isUnderWay(rollout) || rollout.phase === 'paused'
+}
+
+function policyOf({ spec: { autoscale, mode }, job }: Service): string | undefined {
+  if (autoscale === undefined) {
+    const { cron, timezone = 'UTC' } = mode?.schedule ?? {}
+    return cron && `${cron} (${timezone})${job?.nextRunAt ? '' : ', suspended'}`
+  }
+  const { min, max, cpu, memory, requestsPerSecond, metric } = autoscale
+  const targets = [
+    requestsPerSecond && `${requestsPerSecond} requests/s`,
+    cpu && `${cpu}% CPU`,
+    memory && `${memory}% memory`,
+    metric && `${metric.name} ${metric.target}`,
+  ].filter(Boolean)
+  return `${min} to ${max}${targets.length > 0 ? `, at ${targets.join(' or ')} each` : ''}`
+}
+
+function verbsOf({ spec, job, rollout, desired }: Service): ServiceVerb[] {
+  const open = rollout && isOpen(rollout) ? rollout : undefined
+  const isCanary = open?.rollback === undefined && (open?.canary?.state ?? 'promoted') !== 'promoted'
+  const offered: Record<ServiceVerb, boolean> = {
+    promote: isCanary,
+    abort: isCanary,
+    resume: open?.phase === 'paused',
+    run: job !== undefined,
+    scale: modeName(spec.mode) === 'replicated' && spec.autoscale === undefined,
+    restart: job === undefined && desired > 0,
+  }
+  return (Object.keys(offered) as ServiceVerb[]).filter((verb) => offered[verb])
 }
 
 const jobTones = { scheduled: 'off', running: 'busy', succeeded: 'ok', failed: 'bad' } as const
 
-function serviceCondition({ job, gate, rollout, running, ready = running, desired, why = '' }: Service): Condition {
+/** An autoscaled service that still lacks tasks this long after it has grown is in trouble. */
+const startsWithinMs = 20_000
+
+function serviceCondition(service: Service, wallMs: number): Condition {
+  const { job, gate, rollout, running, ready = running, desired, asleep, scaling, why = '' } = service
   if (gate !== undefined) return { state: gate.state, tone: gate.state === 'waiting' ? 'busy' : 'bad', why }
   if (job !== undefined) return { state: job.state, tone: jobTones[job.state], why }
-  if (rollout !== undefined) {
+  // An earlier rollback must not hide that nothing serves now.
+  const isDown = desired > 0 && ready === 0
+  if (rollout !== undefined && !asleep && (isUnderWay(rollout) || !isDown)) {
     const { phase, reason, rollback, isDismissed } = rollout
     if (phase === 'updating' && (rollout.canary?.state ?? 'promoted') !== 'promoted')
       return { state: 'canary', tone: 'busy', why: reason }
     const isShown = phase === 'rolled-back' ? rollback?.isAutomatic && !isDismissed : phase !== 'completed' && phase !== 'pending'
     if (isShown) return { state: phase.replace('-', ' '), tone: phase === 'updating' ? 'busy' : 'warn', why: reason }
   }
+  if (asleep) return { state: 'asleep', tone: 'off', why: 'the next request wakes it' }
   if (desired === 0) return { state: 'stopped', tone: 'off', why }
   if (ready < running) return { state: 'not ready', tone: ready === 0 ? 'bad' : 'warn', why }
-  if (running >= desired) return { state: 'running', tone: 'ok', why }
+  if (running >= desired) return { state: 'running', tone: 'ok', why: why || (scaling?.reason ?? '') }
+  if (scaling !== undefined && wallMs - scaling.changedAt.getTime() < startsWithinMs)
+    return { state: running === 0 ? 'waking' : 'growing', tone: 'busy', why: scaling.reason }
   return running === 0 ? { state: 'not running', tone: 'bad', why } : { state: 'partial', tone: 'warn', why }
 }
 
@@ -77,8 +129,23 @@ export function taskRows(tasks: readonly Task[], wallMs: number): TaskRow[] {
     )
     const isLastFailure = later === undefined && hasFailed(task) && task.current && task.desired !== 'remove'
     if (isTerminal(task.observed) && !isLastFailure) return []
-    return [{ id, service, serviceName, slot, node, version, ...taskCondition(task, earlier, wallMs) }]
+    const isRunning = task.observed === 'running' && !task.away
+    const life = { createdAtMs: task.createdAt.getTime(), restarts: restartsOf(tasks, at), isRunning }
+    return [{ id, service, serviceName, slot, node, version, ...life, ...taskCondition(task, earlier, wallMs) }]
   })
+}
+
+/** Replacements by a rollout or a drain are no restarts. */
+function restartsOf(tasks: readonly Task[], at: number): string {
+  let [oldest, count] = [tasks[at] as Task, 0]
+  for (let next = tasks[++at]; next?.service === oldest.service && next.slot === oldest.slot; next = tasks[++at]) {
+    if (next.specVersion !== oldest.specVersion) return String(count)
+    if (hasFailed(next) || next.observed === 'complete') count++
+    oldest = next
+  }
+  // The attempts before the oldest kept task are forgotten. In a first version that keeps failing, they have failed too.
+  if (oldest.generation === 1 || count === 0) return String(count)
+  return oldest.specVersion === 1 && hasFailed(oldest) ? String(count + oldest.generation - 1) : `${count}+`
 }
 
 function taskCondition(task: Task, earlier: Task | undefined, wallMs: number): Condition {
@@ -92,6 +159,7 @@ function taskCondition(task: Task, earlier: Task | undefined, wallMs: number): C
   const isSettled = state === 'running' && wallMs - task.updatedAt.getTime() >= settledMs
   if (!isSettled && earlier?.current && hasFailed(earlier))
     return { state: state === 'running' ? 'restarted' : 'restarting', tone: 'warn', why: `last attempt: ${earlier.why}` }
+  if (state === 'running' && task.canary) return { state: 'canary', tone: 'busy', why: '' }
   return { state, tone: state === 'running' ? 'ok' : 'busy', why }
 }
 
@@ -105,8 +173,51 @@ export function eventRow(event: ClusterEvent): EventRow {
   return { id: String(id), atMs: at.getTime(), kind, name, action, detail, by, lines }
 }
 
-export function logRow({ at, task, node, stream, text }: LogLine): LogRow {
-  return { atMs: at.getTime(), source: `#${parseTaskId(task)?.slot} ${node}`, isError: stream === 'stderr', text }
+export function logRow({ at, task, node, stream, text, notice }: LogLine): LogRow {
+  const source = notice ? node : `#${parseTaskId(task)?.slot} ${node}`
+  return { atMs: at.getTime(), source, isError: stream === 'stderr', isNotice: notice !== undefined, text }
+}
+
+export function problemRows({ items, omitted }: ProblemList): ProblemRow[] {
+  const rows = items.map(
+    ({ id, severity, title, detail, remedy, since, stale = false, service, node, affects = [] }, rank): ProblemRow => {
+      const about = [service, node, ...affects].filter((each) => each !== undefined)
+      return {
+        id,
+        rank,
+        tone: severity === 'critical' ? 'bad' : 'warn',
+        title,
+        detail,
+        remedy,
+        sinceMs: since.getTime(),
+        isOld: stale,
+        subject: service ?? node,
+        about,
+      }
+    },
+  )
+  return omitted === 0 ? rows : [...rows, remarkRow(rows.length, `${omitted} more problems are not listed`)]
+}
+
+/** An entry that says why the list of problems is incomplete. */
+export function remarkRow(rank: number, title: string): ProblemRow {
+  return { id: 'remark', rank, tone: 'warn', title, detail: '', remedy: '', about: [] }
+}
+
+const figureNames = [
+  'cpus',
+  'memoryBytes',
+  'requestsPerSecond',
+  'errorsPerSecond',
+  'latencyMs',
+  'hostCpus',
+  'hostMemoryBytes',
+] as const
+
+/** Rounds to three digits, so that a figure that barely moves is not sent again. */
+export function usageRow(usage: UsageRow): UsageRow {
+  const figures = figureNames.flatMap((name) => (usage[name] === undefined ? [] : [[name, Number(usage[name].toPrecision(3))]]))
+  return { id: usage.id, ...Object.fromEntries(figures) }
 }
 
 function labelTexts(labels: Readonly<Record<string, string>> = {}): string[] {

@@ -1,12 +1,5 @@
 /** Condenses thousands of rows into what a person can read. Pure; runs in the page. */
-import type { NodeRow, ServiceRow, TaskRow, Tone } from './protocol.js'
-
-export interface Problem {
-  readonly tone: Tone
-  readonly title: string
-  readonly why: string
-  readonly service?: string
-}
+import type { NodeRow, ProblemRow, ServiceRow, TaskRow, Tone } from './protocol.js'
 
 /** One task, or several tasks of one service in the same state. */
 export interface Tile {
@@ -43,27 +36,46 @@ export function tilesOf(tasks: readonly TaskRow[]): Tile[] {
   const groups = groupBy(tasks, (task) => (tasks.length > singleTilesMax ? `${task.service} ${task.state}` : task.id))
   return [...groups.values()]
     .map((group) => ({ task: group[0], count: group.length }))
-    .sort((a, b) => compareNames(a.task.serviceName, b.task.serviceName) || a.task.slot - b.task.slot)
+    .sort(
+      (a, b) =>
+        compareTones(a.task.tone, b.task.tone) ||
+        compareNames(a.task.serviceName, b.task.serviceName) ||
+        a.task.slot - b.task.slot,
+    )
 }
 
-/** What is wrong, worst first. Tasks of one service with the same reason are one problem. */
-export function problemsOf(nodes: readonly NodeRow[], services: readonly ServiceRow[], tasks: readonly TaskRow[]): Problem[] {
-  const isTroubled = ({ tone }: { readonly tone: Tone }): boolean => tone === 'bad' || tone === 'warn'
-  const ofNodes = nodes.map((node) => ({
-    tone: nodeTone(node),
-    title: `Node ${node.name} is ${node.state === 'ready' ? 'impaired' : node.state}`,
-    why: node.why,
-  }))
-  const ofServices = services
-    .filter(({ why }) => why !== '')
-    .map(({ id, tone, name, state, why }) => ({ tone, title: `${name}: ${state}`, why, service: id }))
-  const groups = groupBy(tasks.filter(isTroubled), ({ service, state, why }) => `${service} ${state} ${why}`)
-  const ofTasks = [...groups.values()].map((group) => {
-    const { tone, service, serviceName, slot, state, why } = group[0]
-    const title = group.length === 1 ? `${serviceName}.${slot}: ${state}` : `${serviceName}: ${group.length} tasks ${state}`
-    return { tone, title, why, service }
-  })
-  return [...ofNodes, ...ofServices, ...ofTasks]
-    .filter(isTroubled)
-    .sort((a, b) => compareTones(a.tone, b.tone) || compareNames(a.title, b.title))
+/** No reds, yellows or greens: those mean trouble and health. */
+const hues = [176, 196, 216, 236, 256, 276, 296]
+
+/** Depends on the name alone, so that a service keeps its colour while others come and go. */
+export function hueOf(name: string): number {
+  let hash = 0
+  for (let at = 0; at < name.length; at++) hash = (hash * 31 + name.charCodeAt(at)) % 1_000_003
+  return hues[hash % hues.length] as number
+}
+
+/** Trouble first. A service that the list of problems names counts as troubled, whatever its tasks do. */
+export function sortedServices(services: readonly ServiceRow[], problems: readonly ProblemRow[]): ServiceRow[] {
+  const ranks = ranksOf(problems)
+  const rankOf = ({ id }: ServiceRow): number => ranks.get(id) ?? problems.length
+  return [...services].sort((a, b) => rankOf(a) - rankOf(b) || compareTones(a.tone, b.tone) || compareNames(a.name, b.name))
+}
+
+/** Trouble first, then managers. */
+export function sortedNodes(nodes: readonly NodeRow[], problems: readonly ProblemRow[]): NodeRow[] {
+  const ranks = ranksOf(problems)
+  const rankOf = ({ id }: NodeRow): number => ranks.get(id) ?? problems.length
+  return [...nodes].sort(
+    (a, b) =>
+      compareTones(nodeTone(a), nodeTone(b)) ||
+      rankOf(a) - rankOf(b) ||
+      Number(a.role === 'worker') - Number(b.role === 'worker') ||
+      compareNames(a.name, b.name),
+  )
+}
+
+/** The rank of the worst problem of each service and node. */
+function ranksOf(problems: readonly ProblemRow[]): ReadonlyMap<string, number> {
+  const worstLast = [...problems].sort((a, b) => b.rank - a.rank)
+  return new Map(worstLast.flatMap(({ about, rank }) => about.map((id) => [id, rank])))
 }

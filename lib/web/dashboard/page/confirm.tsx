@@ -1,39 +1,66 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { Action } from '../protocol.js'
+import type { Action, ServiceRow, ServiceVerb } from '../protocol.js'
 import { send } from './connection.js'
-
-/** An action that waits for confirmation, and the name of its target. */
-export interface Proposal {
-  readonly action: Action
-  readonly name: string
-}
-
-/** Undefined in a read-only session. */
-export type Propose = ((proposal: Proposal) => void) | undefined
+import { Changes, useFirst } from './parts.js'
+import { type Proposal, useSite } from './site.js'
+import { useRead } from './use-cluster.js'
 
 const words = {
   scale: ['Scale', 'Tasks start or stop until this many run.'],
   restart: ['Restart', 'Every task is replaced, as in a rolling update.'],
-  rollback: ['Roll back', 'The latest earlier version that did not fail is restored.'],
+  run: ['Run now', 'The job runs now, whatever its schedule. A run that is under way is stopped first.'],
+  promote: ['Promote', 'The canary’s version replaces the other tasks.'],
+  abort: ['Abort', 'The canary ends, and the last good version is restored.'],
+  resume: ['Resume', 'The paused rollout goes on, and tries its failed slots again.'],
+  rollback: ['Roll back', 'The tasks are replaced with that version, with its secrets and configs.'],
+  rollbackStack: ['Roll back', 'Every service returns to that release. Services that were added since are removed.'],
   drain: ['Drain', 'Its tasks move to other nodes. Tasks that fit nowhere else are stopped.'],
   activate: ['Activate', 'The node takes new tasks again.'],
 } as const
 
-export function ActionButton({ propose, action, name }: Proposal & { propose: Propose }) {
-  const [label] = words[action.verb]
-  if (propose === undefined) return null
+export function ActionButton(proposal: Proposal) {
+  const { propose, isOld } = useSite()
+  const [label] = words[proposal.action.verb]
   return (
-    <button type="button" class="small" aria-label={`${label} ${name}`} onClick={() => propose({ action, name })}>
+    <button
+      type="button"
+      class="small"
+      disabled={isOld}
+      aria-label={`${label} ${proposal.name}`}
+      onClick={() => propose(proposal)}
+    >
       {label}
     </button>
   )
 }
 
-export function Confirm({ action, name, onClose }: Proposal & { onClose(): void }) {
+export function ServiceButtons({ service, verbs }: { service: ServiceRow; verbs: readonly ServiceVerb[] }) {
+  const { id: target, name, desired: replicas } = service
+  if (!useSite().identity.mayOperate) return null
+  return (
+    <>
+      {verbs.map((verb) => (
+        <ActionButton key={verb} name={name} action={verb === 'scale' ? { verb, target, replicas } : { verb, target }} />
+      ))}
+    </>
+  )
+}
+
+/** The path of the plan that must be shown before the action. */
+function planPathOf(action: Action): string | undefined {
+  if (action.verb === 'rollbackStack') return `${encodeURIComponent(action.target)}?to=${action.to}`
+  return action.verb === 'drain' ? action.target : undefined
+}
+
+export function Confirm({ action, name, changes, onClose }: Proposal & { onClose(): void }) {
   const dialog = useRef<HTMLDialogElement>(null)
   const count = useRef<HTMLInputElement>(null)
   const [isSending, setSending] = useState(false)
   const [refusal, setRefusal] = useState('')
+  const planPath = planPathOf(action)
+  const plan = useRead(action.verb === 'drain' ? 'drain' : 'stackRollback', planPath)
+  const [lines, more] = useFirst(plan.answer ?? [], 8)
+  const lacksPlan = planPath !== undefined && plan.answer === undefined
   const [label, effect] = words[action.verb]
   useLayoutEffect(() => {
     dialog.current?.showModal()
@@ -53,25 +80,35 @@ export function Confirm({ action, name, onClose }: Proposal & { onClose(): void 
   return (
     <dialog ref={dialog} class="panel" aria-label={`${label} ${name}`} onClose={onClose}>
       <form onSubmit={submit}>
-        <h3>
-          {label} {name}?
-        </h3>
+        <h3>{action.verb === 'run' ? `Run ${name} now` : `${label} ${name}`}?</h3>
         <p class="muted">{effect}</p>
         {action.verb === 'scale' && (
           <label>
             Replicas <input ref={count} type="number" min="0" required defaultValue={String(action.replicas)} />
           </label>
         )}
-        {refusal !== '' && (
+        {changes && <Changes changes={changes} />}
+        {planPath !== undefined && plan.fault === undefined && (
+          <div role="status">
+            {lines.map(({ tone, text }) => (
+              <p key={text} class={`notice ${tone}`}>
+                {text}
+              </p>
+            ))}
+            {lines.length === 0 && (lacksPlan ? 'Working out the plan…' : 'No task changes.')}
+            {more}
+          </div>
+        )}
+        {(refusal || plan.fault) && (
           <p role="alert" class="notice bad">
-            {refusal}
+            {refusal || plan.fault}
           </p>
         )}
         <div class="row">
           <button type="button" class="end" onClick={() => dialog.current?.close()}>
             Cancel
           </button>
-          <button type="submit" class="primary" disabled={isSending}>
+          <button type="submit" class="primary" disabled={isSending || lacksPlan}>
             {label}
           </button>
         </div>

@@ -1,5 +1,5 @@
-/** The page's requests. The session's token lives in this tab's storage, which no other origin can read. */
-import { type Access, type Action, heartbeatMs } from '../protocol.js'
+/** The page's requests. The session's token lives in the browser's storage, which no other origin can read. */
+import { type Action, type Greeting, heartbeatMs, type Reads } from '../protocol.js'
 
 export class NotAdmitted extends Error {}
 
@@ -7,65 +7,106 @@ interface Reader<T> {
   opened(): void
   received(items: T[]): void
   lost(error: Error): void
+  paused?(): void
+  /** With this method, the stream has an end, and is read only once. */
+  ended?(): void
 }
 
 const reconnectMs = 1_000
+/** The cluster has refused the stream. A search costs every node some work, so it is not repeated at once. */
+const refusedMs = 5_000
 /** The pause after each batch, so that a flood of lines leaves time for input. */
 const batchMs = 50
 
-/** Spends the key in the link, or continues this tab's session. */
-export async function signIn(): Promise<Access> {
-  const key = new URLSearchParams(location.hash.slice(1)).get('key')
-  if (key !== null) {
-    history.replaceState(null, '', location.pathname)
-    const { token, access } = await (await request('session', { method: 'POST' }, key)).json()
-    sessionStorage.setItem('token', token)
-    sessionStorage.setItem('access', access)
-  }
-  const access = sessionStorage.getItem('access')
-  if (access === null) throw new NotAdmitted('This page opens only through a link.')
-  return access as Access
+class Refused extends Error {}
+
+/** A tab keeps its own session. A new tab, opened at the address of a service, continues the latest. */
+export function token(): string {
+  return sessionStorage.getItem('token') ?? localStorage.getItem('token') ?? ''
+}
+
+export async function greet(): Promise<Greeting> {
+  return await (await request('session', {})).json()
+}
+
+/** @param secret The key of a link, or an access key. */
+export async function signIn(secret: string): Promise<void> {
+  const { token } = await (await request('session', { method: 'POST' }, secret)).json()
+  for (const storage of [sessionStorage, localStorage]) storage.setItem('token', token)
+}
+
+export async function signOut(): Promise<void> {
+  await request('session', { method: 'DELETE' }).finally(() => {
+    for (const storage of [sessionStorage, localStorage]) storage.removeItem('token')
+  })
 }
 
 export async function send(action: Action): Promise<void> {
   await request('action', { method: 'POST', body: JSON.stringify(action) })
 }
 
-/** Reads a stream, and reconnects until the returned function is called. */
-export function follow<T>(path: string, reader: Reader<T>): () => void {
-  const stop = new AbortController()
-  const connect = (): void => {
-    read(path, reader, stop.signal).catch((error: Error) => {
-      if (stop.signal.aborted) return
-      reader.lost(error)
-      if (!(error instanceof NotAdmitted)) setTimeout(connect, reconnectMs)
-    })
-  }
-  connect()
-  return () => stop.abort()
+export async function ask<Name extends keyof Reads>(name: Name, path: string, signal: AbortSignal): Promise<Reads[Name]> {
+  return await (await request(`${name}/${path}`, { signal })).json()
 }
 
-async function read<T>(path: string, reader: Reader<T>, signal: AbortSignal): Promise<never> {
-  const { body } = await request(path, { signal })
+/**
+ * Reads a stream, and reconnects until the returned function is called. A hidden tab holds no stream, because a browser opens
+ * only six connections to a server.
+ */
+export function follow<T>(path: string, reader: Reader<T>): () => void {
+  let stop = new AbortController()
+  const connect = async (signal: AbortSignal): Promise<void> => {
+    try {
+      await read(path, reader, signal)
+      if (reader.ended === undefined) throw new Error('the connection ended')
+      reader.ended()
+    } catch (error) {
+      if (signal.aborted) return
+      reader.lost(error as Error)
+      if (!(error instanceof NotAdmitted))
+        setTimeout(() => void connect(signal), error instanceof Refused ? refusedMs : reconnectMs)
+    }
+  }
+  const restart = (): void => {
+    stop.abort()
+    stop = new AbortController()
+    if (document.hidden) reader.paused?.()
+    else void connect(stop.signal)
+  }
+  restart()
+  document.addEventListener('visibilitychange', restart)
+  return () => {
+    document.removeEventListener('visibilitychange', restart)
+    stop.abort()
+  }
+}
+
+async function read<T>(path: string, reader: Reader<T>, signal: AbortSignal): Promise<void> {
+  const silent = new AbortController()
+  const { body } = await request(path, { signal: AbortSignal.any([signal, silent.signal]) })
   const chunks = body!.pipeThrough(new TextDecoderStream()).getReader()
   reader.opened()
   for (let rest = ''; ; ) {
-    const silence = setTimeout(() => void chunks.cancel(), 3 * heartbeatMs)
+    const silence = setTimeout(() => silent.abort(new Error('the connection is silent')), 3 * heartbeatMs)
     const { value } = await chunks.read().finally(() => clearTimeout(silence))
-    if (value === undefined) throw new Error('the connection ended')
+    signal.throwIfAborted()
+    if (value === undefined) return
     const lines = value.split('\n')
     lines[0] = rest + lines[0]
     rest = lines.pop() ?? ''
     const items = lines.filter((line) => line !== '').map((line) => JSON.parse(line))
-    if (items.length === 0) continue
-    reader.received(items)
-    if (!document.hidden) await new Promise((resume) => setTimeout(resume, batchMs))
+    const error: string | undefined = items.at(-1)?.error
+    if (error !== undefined) items.pop()
+    if (items.length > 0) reader.received(items)
+    if (error !== undefined) throw new Refused(error)
+    await new Promise((resume) => setTimeout(resume, batchMs))
   }
 }
 
-async function request(path: string, init: RequestInit, secret = sessionStorage.getItem('token')): Promise<Response> {
+async function request(path: string, init: RequestInit, secret = token()): Promise<Response> {
   const response = await fetch(`api/${path}`, { ...init, headers: { authorization: `Bearer ${secret}` } })
   if (response.ok) return response
-  const { error } = await response.json()
+  // A proxy in front of the server answers with a page of its own.
+  const { error } = await response.json().catch(() => ({ error: `the server answered with status ${response.status}` }))
   throw response.status === 401 ? new NotAdmitted(error) : new Error(error)
 }

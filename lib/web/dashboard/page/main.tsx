@@ -1,116 +1,138 @@
 import '../../theme.css'
 import './dashboard.css'
+import './panels.css'
 import { render } from 'preact'
-import { useState } from 'preact/hooks'
-import type { Access, NodeRow } from '../protocol.js'
-import { compareNames, compareTones, nodeTone } from '../summary.js'
-import { Confirm, type Proposal } from './confirm.js'
-import { NotAdmitted, signIn } from './connection.js'
-import { Members, Nodes } from './nodes.js'
-import { Figures, Problems, whyStale } from './overview.js'
-import { Badge } from './parts.js'
-import { Services } from './services.js'
-import { Timeline } from './timeline.js'
+import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
+import type { Identity } from '../protocol.js'
+import { sortedNodes, sortedServices } from '../summary.js'
+import { useAddress } from './address.js'
+import { Confirm } from './confirm.js'
+import { greet, NotAdmitted, signIn, signOut } from './connection.js'
+import { NodePage } from './node-page.js'
+import { Overview } from './overview.js'
+import { Badge, Title } from './parts.js'
+import { Problems } from './problems.js'
+import { ServicePage } from './service-page.js'
+import { SignIn } from './sign-in.js'
+import { type Proposal, type Site, SiteContext, useSite } from './site.js'
+import { StackPage } from './stack-page.js'
+import { TerminalPage } from './terminal-page.js'
 import { type ClusterState, useCluster } from './use-cluster.js'
 
-function Dashboard({ access }: { access: Access }) {
+function Dashboard({ identity }: { identity: Identity }) {
   const cluster = useCluster()
-  const [search, setSearch] = useState('')
-  if (cluster.lost instanceof NotAdmitted) return <Closed error={cluster.lost} />
+  const address = useAddress()
+  const [proposal, propose] = useState<Proposal | undefined>(undefined)
+  const { lost, problems, tasks = [], events = [], status: [status] = [] } = cluster
+  useLayoutEffect(() => {
+    if (lost instanceof NotAdmitted) void start(lost.message)
+  }, [lost])
   const stale = whyStale(cluster)
-  const isLoaded = cluster.nodes && cluster.services && cluster.tasks
+  const site: Site = {
+    identity,
+    isOld: stale !== undefined || cluster.isPaused === true,
+    leader: status?.leader,
+    services: useMemo(() => sortedServices(cluster.services ?? [], problems ?? []), [cluster.services, problems]),
+    nodes: useMemo(() => sortedNodes(cluster.nodes ?? [], problems ?? []), [cluster.nodes, problems]),
+    usage: useMemo(() => new Map(cluster.usage?.map((row) => [row.id, row])), [cluster.usage]),
+    ...{ tasks, events, problems, propose },
+  }
+  const count = problems?.length ?? 0
   return (
-    <>
+    <SiteContext.Provider value={site}>
       <header class="row">
-        <h1>skein</h1>
-        <span class="muted">cluster {cluster.status?.[0]?.id}</span>
+        <h1>
+          <a href="#/">skein</a>
+        </h1>
+        <small class="cluster">cluster {status?.id}</small>
         {stale ? <Badge tone="bad">out of date</Badge> : <Badge tone="ok">live</Badge>}
-        <Badge tone="off">{access === 'operate' ? 'operator' : 'read-only'}</Badge>
-        <input
-          class="end"
-          type="search"
-          aria-label="Filter"
-          placeholder="Filter by name or label"
-          onInput={({ currentTarget }) => setSearch(currentTarget.value.trim().toLowerCase())}
-        />
+        {address.kind !== '' && count > 0 && (
+          <a href="#/" class={`badge ${problems?.some(({ tone }) => tone === 'bad') ? 'bad' : 'warn'}`}>
+            {count} {count === 1 ? 'problem' : 'problems'}
+          </a>
+        )}
+        <small class="end">{identity.name}</small>
+        <button type="button" class="small" onClick={() => void signOut().then(restart, restart)}>
+          Sign out
+        </button>
       </header>
       {stale && (
         <p role="alert" class="notice bad">
-          {stale} The page shows the last known state.
+          {stale} The page shows the last known state, in grey.
         </p>
       )}
-      {isLoaded ? <Panels cluster={cluster} access={access} search={search} /> : <p class="muted">Reading the cluster…</p>}
-    </>
+      {cluster.nodes && cluster.services && cluster.tasks ? (
+        <main key={`${address.kind}/${address.name}`} class={site.isOld ? 'old' : ''}>
+          {address.kind === '' ? <Overview status={status} /> : <Page {...address} />}
+        </main>
+      ) : (
+        <>
+          {count > 0 && <Problems />}
+          <p class="muted">Reading the cluster…</p>
+        </>
+      )}
+      {proposal && <Confirm {...proposal} onClose={() => propose(undefined)} />}
+    </SiteContext.Provider>
   )
 }
 
-function Panels({ cluster, access, search }: { cluster: ClusterState; access: Access; search: string }) {
-  const [selected, select] = useState<string | undefined>(undefined)
-  const [proposal, setProposal] = useState<Proposal | undefined>(undefined)
-  const propose = access === 'operate' ? setProposal : undefined
-  const { tasks = [], events = [] } = cluster
-  const leader = cluster.status?.[0]?.leader
-  const nodes = [...(cluster.nodes ?? [])].sort(compareNodes)
-  const services = [...(cluster.services ?? [])]
-    .sort((a, b) => compareNames(a.name, b.name))
-    .map((row, index) => ({ ...row, index }))
-
-  // A matching node brings its services along, and a matching service its nodes.
-  const matches = (...texts: string[]): boolean => texts.some((text) => text.toLowerCase().includes(search))
-  const found = new Set([...nodes, ...services].filter(({ name, labels }) => matches(name, ...labels)).map(({ id }) => id))
-  const foundTasks = tasks.filter(({ service, node = '' }) => found.has(service) || found.has(node))
-  for (const { service, node = '' } of foundTasks) found.add(service).add(node)
-  const foundNodes = nodes.filter(({ id }) => found.has(id))
-  const foundServices = services.filter(({ id }) => found.has(id) || id === selected)
-
+function Page({ kind, name }: { kind: string; name: string }) {
+  const { services, nodes } = useSite()
+  const service = kind === 'services' && services.find((each) => each.name === name)
+  if (service) return <ServicePage key={service.id} service={service} />
+  const node = kind === 'nodes' && nodes.find((each) => each.name === name)
+  if (node) return <NodePage key={node.id} node={node} />
+  const members = kind === 'stacks' ? services.filter(({ stack }) => stack === name) : []
+  if (members.length > 0) return <StackPage name={name} services={members} />
+  if (kind === 'terminal') return <TerminalPage id={name} />
   return (
-    <main>
-      <Figures {...cluster} />
-      <div class="problems">
-        <Problems {...cluster} select={select} />
-      </div>
-      <div class="column wide">
-        <Nodes
-          nodes={foundNodes}
-          tasks={foundTasks}
-          services={new Map(services.map((row) => [row.id, row]))}
-          {...{ leader, propose, select }}
-        />
-        <Services services={foundServices} {...{ nodes, tasks, selected, select, propose }} />
-      </div>
-      <div class="column">
-        <Timeline events={events.filter(({ name, detail, by = '' }) => matches(name, detail, by))} />
-        <Members nodes={foundNodes} leader={leader} />
-      </div>
-      {proposal && <Confirm {...proposal} onClose={() => setProposal(undefined)} />}
-    </main>
-  )
-}
-
-/** Managers first, then the nodes in trouble. */
-function compareNodes(a: NodeRow, b: NodeRow): number {
-  return (
-    Number(a.role === 'worker') - Number(b.role === 'worker') ||
-    compareTones(nodeTone(a), nodeTone(b)) ||
-    compareNames(a.name, b.name)
-  )
-}
-
-function Closed({ error }: { error: Error }) {
-  return (
-    <div class="panel closed">
-      <h1>skein</h1>
-      <p role="alert">{error.message}</p>
-      <p class="muted">
-        Get a new link from <code>skein dashboard</code> or <code>peer.dashboard.link()</code>.
+    <div class="panel stack">
+      <Title kind="Not found:" name={name || kind} />
+      <p>
+        It was removed, or this session may not see it. <a href="#/">Back to the overview</a>
       </p>
     </div>
   )
 }
 
+/** Why the page may show old data, if it may. */
+function whyStale({ lost, faults = [], status: [status] = [] }: ClusterState): string | undefined {
+  if (lost) return 'The dashboard’s server does not answer. Reconnecting.'
+  const fault = faults.find(({ id }) => id === 'status') ?? faults[0]
+  if (fault?.id !== 'status' && status !== undefined && status.leader === undefined)
+    return status.reachable > status.voters / 2 ? 'No leader: an election is under way.' : 'No leader.'
+  return fault && `Cannot read the ${fault.id}: ${fault.why}.`
+}
+
+function linkKey(): string | null {
+  return new URLSearchParams(location.hash.slice(1)).get('key')
+}
+
+function restart(): void {
+  void start()
+}
+
+/** Spends the key in a link, or continues a session. @param ended Why the last session has ended. */
+async function start(ended?: string): Promise<void> {
+  let refusal = ended
+  if (ended !== undefined) render(null, document.body)
+  const key = linkKey()
+  if (key !== null) history.replaceState(null, '', location.pathname)
+  try {
+    // An address stays in the browser's history, so it is no place for an access key.
+    if (key !== null && /SKN-/i.test(key)) refusal = 'An access key does not belong in an address.'
+    else if (key !== null) await signIn(key)
+  } catch (error) {
+    refusal = (error as Error).message
+  }
+  const { identity, acceptsKeys } = await greet().catch((error: Error) => {
+    refusal = `The dashboard’s server does not answer: ${error.message}`
+    return { identity: undefined, acceptsKeys: false }
+  })
+  const closed = <SignIn refusal={refusal} acceptsKeys={acceptsKeys} onSignedIn={restart} />
+  render(identity && ended === undefined ? <Dashboard identity={identity} /> : closed, document.body)
+}
+
 // A link that is pasted into an open tab changes only the fragment.
-addEventListener('hashchange', () => location.reload())
-signIn().then(
-  (access) => render(<Dashboard access={access} />, document.body),
-  (error: Error) => render(<Closed error={error} />, document.body),
-)
+addEventListener('hashchange', () => linkKey() !== null && location.reload())
+restart()

@@ -1,36 +1,20 @@
-/** The nodes: as cards with a tile for each task, and as a list of members. */
-import { useState } from 'preact/hooks'
-import type { Amounts, NodeRow, ServiceRow, TaskRow } from '../protocol.js'
+/** The nodes, as cards with their usage and a tile for each task. */
+import type { NodeRow, TaskRow } from '../protocol.js'
 import { groupBy, nodeTone, tilesOf } from '../summary.js'
-import { ActionButton, type Propose } from './confirm.js'
-import { Badge, Bar, bytes, colourOf, Labels, Panel, percent, useFirst } from './parts.js'
+import { hrefOf } from './address.js'
+import { ActionButton } from './confirm.js'
+import { bytes } from './format.js'
+import { Badge, Bar, colourOf, Panel, useFirst } from './parts.js'
+import { useSite } from './site.js'
 
-interface Shared {
-  readonly services: ReadonlyMap<string, ServiceRow & { readonly index: number }>
-  readonly leader: string | undefined
-  readonly tasks: readonly TaskRow[]
-  readonly propose: Propose
-  readonly select: (service: string) => void
-}
-
-export function Nodes({ nodes, tasks, ...shared }: Shared & { nodes: readonly NodeRow[] }) {
-  const [resource, setResource] = useState<keyof Amounts>('memoryBytes')
+export function Nodes({ nodes, tasks }: { nodes: readonly NodeRow[]; tasks: readonly TaskRow[] }) {
   const [shown, more] = useFirst(nodes, 12)
   const byNode = groupBy(tasks, ({ node }) => node)
-  const tools = (
-    <label class="muted">
-      Tile width{' '}
-      <select onChange={({ currentTarget }) => setResource(currentTarget.value as keyof Amounts)}>
-        <option value="memoryBytes">reserved memory</option>
-        <option value="cpus">reserved CPU</option>
-      </select>
-    </label>
-  )
   return (
-    <Panel title="Nodes" tools={tools}>
+    <Panel title="Nodes">
       <div class="nodes">
         {shown.map((node) => (
-          <Card key={node.id} {...shared} node={node} tasks={byNode.get(node.id) ?? []} resource={resource} />
+          <Card key={node.id} node={node} tasks={byNode.get(node.id) ?? []} />
         ))}
       </div>
       {more}
@@ -38,95 +22,79 @@ export function Nodes({ nodes, tasks, ...shared }: Shared & { nodes: readonly No
   )
 }
 
-/** A node's whole capacity fills this many rows of tiles. */
-const tileRows = 4
-
-function Card({ node, tasks, resource, services, leader, propose, select }: Shared & { node: NodeRow; resource: keyof Amounts }) {
-  const { id, name, state, availability, capacity, reserved } = node
+function Card({ node, tasks }: { node: NodeRow; tasks: readonly TaskRow[] }) {
   const [tiles, more] = useFirst(tilesOf(tasks), 24)
   return (
-    <article class={`node ${state}`} aria-label={name}>
+    <article class={`node ${node.state === 'ready' ? '' : 'silent'}`} aria-label={node.name}>
       <div class="row">
-        <h3>{name}</h3>
-        {name === leader ? <Badge tone="busy">★ leader</Badge> : <small>{node.role}</small>}
-        {state !== 'ready' && <Badge tone={nodeTone(node)}>{state}</Badge>}
-        {availability !== 'active' && <Badge tone="warn">{availability}</Badge>}
+        <h3>
+          <a href={hrefOf('nodes', node.name)}>{node.name}</a>
+        </h3>
+        <NodeBadges node={node} />
         <span class="end">
-          <ActionButton
-            propose={propose}
-            name={name}
-            action={{ verb: availability === 'active' ? 'drain' : 'activate', target: id }}
-          />
+          <NodeButton node={node} />
         </span>
       </div>
       <div class="tiles">
-        {tiles.map(({ task, count }) => {
-          const service = services.get(task.service)
-          const share = percent(tileRows * count * (service?.reserve[resource] ?? 0), capacity[resource])
-          return (
-            <button
-              type="button"
-              key={task.id}
-              class={`tile ${task.tone}`}
-              style={{ ...colourOf(service?.index ?? 0), minWidth: share }}
-              title={`${task.state} ${task.why}`}
-              onClick={() => select(task.service)}
-            >
-              {task.serviceName}
-              {count === 1 ? `.${task.slot}` : ` × ${count}`}
-              {task.tone !== 'ok' && ` · ${task.state}`}
-            </button>
-          )
-        })}
+        {tiles.map(({ task, count }) => (
+          <a
+            key={task.id}
+            class={`tile ${task.tone}`}
+            style={colourOf(task.serviceName)}
+            title={`${task.state} ${task.why}`}
+            href={hrefOf('services', task.serviceName)}
+          >
+            {task.serviceName}
+            {count === 1 ? `.${task.slot}` : ` × ${count}`}
+            {task.tone !== 'ok' && ` · ${task.state}`}
+          </a>
+        ))}
         {tiles.length === 0 && <small>No tasks</small>}
         {more}
       </div>
-      <small class="meters" title="Reserved, of the node's capacity">
-        <span>CPU</span>
-        <Bar total={capacity.cpus} parts={{ busy: reserved.cpus }} />
-        <span>
-          {Number(reserved.cpus.toFixed(2))} / {capacity.cpus}
-        </span>
-        <span>Memory</span>
-        <Bar total={capacity.memoryBytes} parts={{ busy: reserved.memoryBytes }} />
-        <span>
-          {bytes(reserved.memoryBytes)} / {bytes(capacity.memoryBytes)}
-        </span>
-      </small>
+      <Meters node={node} />
     </article>
   )
 }
 
-export function Members({ nodes, leader }: { nodes: readonly NodeRow[]; leader: string | undefined }) {
-  const [shown, more] = useFirst(nodes, 8)
+export function NodeBadges({ node }: { node: NodeRow }) {
+  const { leader, isOld } = useSite()
+  const { name, role, state, availability, hasDriverTrouble } = node
   return (
-    <Panel title="Managers and members">
-      <ul>
-        {shown.map((node) => (
-          <li key={node.id}>
-            <div class="row">
-              <b>{node.name}</b>
-              <small>
-                {node.name === leader ? '★ leader' : node.role} · {node.address || 'dials out'}
-              </small>
-              <span class="end">
-                <Badge tone={nodeTone(node)}>{node.state}</Badge>
-              </span>
-            </div>
-            <small class="row">
-              {node.load && (
-                <span>
-                  CPU {Math.round(node.load.cpu * 100)}% · {bytes(node.load.memoryFreeBytes)} free · lag{' '}
-                  {Math.round(node.load.lagMs)} ms
-                </span>
-              )}
-              {node.why !== node.state && node.why}
-              <Labels labels={node.labels} />
-            </small>
-          </li>
-        ))}
-      </ul>
-      {more}
-    </Panel>
+    <>
+      {name === leader && state === 'ready' && !isOld ? <Badge tone="busy">★ leader</Badge> : <small>{role}</small>}
+      {state !== 'ready' && <Badge tone={nodeTone(node)}>{state}</Badge>}
+      {state === 'ready' && isOld && <Badge tone="off">not confirmed</Badge>}
+      {state === 'ready' && hasDriverTrouble && <Badge tone="warn">impaired</Badge>}
+      {availability !== 'active' && <Badge tone="warn">{availability}</Badge>}
+    </>
+  )
+}
+
+export function NodeButton({ node: { id, name, availability } }: { node: NodeRow }) {
+  const { mayDrain } = useSite().identity
+  return mayDrain ? (
+    <ActionButton name={name} action={{ verb: availability === 'active' ? 'drain' : 'activate', target: id }} />
+  ) : null
+}
+
+/** The use of the whole host, or of the session's own tasks if it may see no more. What is not measured has no meter. */
+export function Meters({ node: { id, capacity, state } }: { node: NodeRow }) {
+  const { cpus, memoryBytes, hostCpus = cpus, hostMemoryBytes = memoryBytes } = useSite().usage.get(id) ?? {}
+  const meter = (label: string, used: number | undefined, total: number, text: (used: number) => string) =>
+    used !== undefined &&
+    total > 0 && (
+      <>
+        <span>{label}</span>
+        <Bar total={total} parts={{ [used > 0.9 * total ? 'warn' : 'busy']: used }} />
+        <span>{text(used)}</span>
+      </>
+    )
+  if (state !== 'ready') return null
+  return (
+    <small class="meters">
+      {meter('CPU', hostCpus, capacity.cpus, (used) => `${used.toFixed(1)} of ${capacity.cpus} cores`)}
+      {meter('Memory', hostMemoryBytes, capacity.memoryBytes, (used) => `${bytes(used)} of ${bytes(capacity.memoryBytes)}`)}
+    </small>
   )
 }

@@ -1,34 +1,66 @@
-/** The top of the page: the main figures, and what is wrong. */
-import type { Tone } from '../protocol.js'
-import { problemsOf } from '../summary.js'
-import { Panel, useFirst } from './parts.js'
-import type { ClusterState } from './use-cluster.js'
+/** The first page: what is wrong, the main figures, and every service and node. */
+import { useState } from 'preact/hooks'
+import type { StatusRow, Tone } from '../protocol.js'
+import { Nodes } from './nodes.js'
+import { Problems } from './problems.js'
+import { Services } from './services.js'
+import { useSite } from './site.js'
+import { Timeline } from './timeline.js'
 
-/** Why the page may show old data, if it may. */
-export function whyStale({ lost, faults: [fault] = [], status: [status] = [] }: ClusterState): string | undefined {
-  if (lost) return 'The dashboard’s server does not answer. Reconnecting.'
-  if (fault) return `Cannot read the ${fault.id}: ${fault.why}.`
-  if (status === undefined || status.leader !== undefined) return undefined
-  const next = status.reachable > status.voters / 2 ? 'An election is under way.' : 'Bring a majority back.'
-  return `No leader: ${status.via} reaches ${status.reachable} of ${status.voters} managers. ${next}`
+export function Overview({ status }: { status: StatusRow | undefined }) {
+  const { nodes, services, tasks, events } = useSite()
+  const [search, setSearch] = useState('')
+
+  // A matching node brings its services along, and a matching service its nodes.
+  const matches = (...texts: string[]): boolean => texts.some((text) => text.toLowerCase().includes(search))
+  const found = new Set([...nodes, ...services].filter(({ name, labels }) => matches(name, ...labels)).map(({ id }) => id))
+  const foundTasks = tasks.filter(({ service, node = '' }) => found.has(service) || found.has(node))
+  for (const { service, node = '' } of foundTasks) found.add(service).add(node)
+  const filter = (
+    <input
+      type="search"
+      aria-label="Filter"
+      placeholder="Filter by name or label"
+      onInput={({ currentTarget }) => setSearch(currentTarget.value.trim().toLowerCase())}
+    />
+  )
+  return (
+    <>
+      <Problems />
+      {status && <Figures {...status} />}
+      <Services services={services.filter(({ id }) => found.has(id))} tools={filter} />
+      <div class="split">
+        <Nodes nodes={nodes.filter(({ id }) => found.has(id))} tasks={foundTasks} />
+        <Timeline events={events.filter(({ name, detail, by = '' }) => matches(name, detail, by))} />
+      </div>
+    </>
+  )
 }
 
-export function Figures({ status: [status] = [], nodes = [], services = [], tasks = [] }: ClusterState) {
-  if (status === undefined) return null
-  const { leader, term, via, reachable, voters, mayLose } = status
+function Figures({ leader, term, reachable, voters, mayLose }: StatusRow) {
+  const { nodes, tasks, isOld } = useSite()
   const wanted = tasks.filter(({ tone }) => tone !== 'off')
-  const quorum = reachable > voters / 2 ? `reachable, may lose ${mayLose}` : 'reachable, no quorum'
+  const quorum = reachable > voters / 2 ? `may lose ${mayLose}` : 'no quorum'
+  // Without a leader, the manager that was asked still knows which of the others answer.
+  const isStatusOld = isOld && leader !== undefined
+  const ready = nodes.filter(({ state }) => state === 'ready')
   return (
     <div class="figures">
-      <Figure name="Leader" tone={leader ? 'ok' : 'bad'} value={leader ?? 'none'} note={`term ${term}, seen from ${via}`} />
-      <Figure name="Managers" {...share(reachable, voters)} note={quorum} />
-      <Figure name="Nodes" {...share(nodes.filter(({ state }) => state === 'ready').length, nodes.length)} note="ready" />
+      <Figure name="Leader" tone={leader ? 'ok' : 'bad'} value={leader ?? 'none'} note={`term ${term}`} isOld={isStatusOld} />
       <Figure
-        name="Services"
-        {...share(services.filter(({ tone }) => tone !== 'bad' && tone !== 'warn').length, services.length)}
-        note="healthy"
+        name="Managers"
+        {...share(reachable, voters)}
+        {...(reachable <= voters / 2 && { tone: 'bad' })}
+        note={quorum}
+        isOld={isStatusOld}
       />
-      <Figure name="Tasks" {...share(wanted.filter(({ tone }) => tone === 'ok').length, wanted.length)} note="running steadily" />
+      <Figure name="Nodes" {...share(ready.length, nodes.length)} note="ready" isOld={isOld} />
+      <Figure
+        name="Tasks"
+        {...share(wanted.filter(({ tone, state }) => tone === 'ok' || state === 'canary').length, wanted.length)}
+        note="steady"
+        isOld={isOld}
+      />
     </div>
   )
 }
@@ -37,39 +69,12 @@ function share(good: number, all: number): { tone: Tone; value: string } {
   return { tone: good === all ? 'ok' : 'warn', value: `${good} / ${all}` }
 }
 
-function Figure({ name, tone, value, note }: { name: string; tone: Tone; value: string; note: string }) {
+function Figure({ name, tone, value, note, isOld }: { name: string; tone: Tone; value: string; note: string; isOld: boolean }) {
   return (
-    <div class={`panel ${tone}`}>
+    <div class={`panel row ${isOld ? 'off' : tone}`}>
       <h2>{name}</h2>
       <strong id={name.toLowerCase()}>{value}</strong>
-      <small>{note}</small>
+      <small>{isOld ? 'last known' : note}</small>
     </div>
-  )
-}
-
-export function Problems({
-  nodes = [],
-  services = [],
-  tasks = [],
-  select,
-}: ClusterState & { select: (service: string) => void }) {
-  const [shown, more] = useFirst(problemsOf(nodes, services, tasks), 5)
-  return (
-    <Panel title="Needs attention">
-      {shown.map(({ tone, title, why, service }) => (
-        <p key={title + why} class={`notice ${tone}`}>
-          {service ? (
-            <button type="button" onClick={() => select(service)}>
-              {title}
-            </button>
-          ) : (
-            <b>{title}</b>
-          )}
-          {why}
-        </p>
-      ))}
-      {shown.length === 0 && <p class="muted">No known failures, and nothing is stuck.</p>}
-      {more}
-    </Panel>
   )
 }

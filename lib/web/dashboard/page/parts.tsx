@@ -1,7 +1,9 @@
 /** Small pieces that several panels use. */
 import type { ComponentChildren } from 'preact'
-import { useState } from 'preact/hooks'
-import type { Tone } from '../protocol.js'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import type { Figures, Tone } from '../protocol.js'
+import { hueOf } from '../summary.js'
+import { bytes, cores, day, duration, latency, percent, rate, timeOfDay } from './format.js'
 
 export function Panel(props: { title: string; tools?: ComponentChildren; children: ComponentChildren }) {
   return (
@@ -15,19 +17,80 @@ export function Panel(props: { title: string; tools?: ComponentChildren; childre
   )
 }
 
+/** The head of a page. It takes the focus, so that the keyboard goes on from the top. */
+export function Title({ kind, name, children }: { kind: string; name: string; children?: ComponentChildren }) {
+  const heading = useRef<HTMLHeadingElement>(null)
+  useLayoutEffect(() => {
+    document.title = `${name} · skein`
+    scrollTo(0, 0)
+    heading.current?.focus({ preventScroll: true })
+    return () => {
+      document.title = 'skein dashboard'
+    }
+  }, [name])
+  return (
+    <div class="row title">
+      <h2 ref={heading} tabIndex={-1}>
+        <span class="muted">{kind}</span> {name}
+      </h2>
+      {children}
+    </div>
+  )
+}
+
 export function Badge({ tone, children }: { tone: Tone; children: ComponentChildren }) {
   return <span class={`badge ${tone}`}>{children}</span>
 }
 
-export function Labels({ labels }: { labels: readonly string[] }) {
+export function Fault({ text }: { text: string | undefined }) {
+  return text ? <p class="notice warn">{text}</p> : null
+}
+
+/** A list of terms and values. Terms without a value are left out. */
+export function Facts({ facts }: { facts: Readonly<Record<string, ComponentChildren>> }) {
+  const given = Object.entries(facts).filter(([, value]) => (Array.isArray(value) ? value.length > 0 : value))
   return (
-    <>
-      {labels.map((label) => (
-        <span key={label} class="label">
-          {label}
-        </span>
+    <dl class="facts">
+      {given.map(([term, value]) => (
+        <div key={term}>
+          <dt>{term}</dt>
+          <dd class="row">{value}</dd>
+        </div>
       ))}
-    </>
+    </dl>
+  )
+}
+
+export function labelsOf(labels: readonly string[]) {
+  return labels.slice(0, 50).map((label) => (
+    <span key={label} class="label">
+      {label}
+    </span>
+  ))
+}
+
+/** Only an address that a browser can open becomes a link. */
+export function linksOf(urls: readonly string[] = []) {
+  return urls.slice(0, 50).map((url) =>
+    /^https?:\/\/[^*]+$/.test(url) ? (
+      <a key={url} href={url} target="_blank" rel="noreferrer">
+        {url}
+      </a>
+    ) : (
+      <span key={url}>{url}</span>
+    ),
+  )
+}
+
+export function Changes({ changes }: { changes: readonly string[] }) {
+  const [shown, more] = useFirst(changes, 8)
+  return (
+    <div class="changes">
+      {shown.map((text) => (
+        <code key={text}>{text}</code>
+      ))}
+      {more}
+    </div>
   )
 }
 
@@ -42,6 +105,34 @@ export function Bar({ total, parts }: { total: number; parts: Partial<Record<Ton
   )
 }
 
+export const figureColumns = [
+  { name: 'requestsPerSecond', label: 'Requests', text: rate },
+  { name: 'errorsPerSecond', label: 'Errors', text: rate },
+  { name: 'latencyMs', label: 'Latency', text: latency },
+  { name: 'cpus', label: 'CPU', text: cores },
+  { name: 'memoryBytes', label: 'Memory', text: bytes },
+] as const
+
+/** The heads and the cells of a table's figures. A column in which nothing is measured, or only zeros, is left out. */
+export function figureCells(all: readonly (Figures | undefined)[]) {
+  const columns = figureColumns.filter(({ name }) => all.some((row) => (name === 'cpus' ? row?.cpus !== undefined : row?.[name])))
+  const heads = columns.map(({ label }) => (
+    <th key={label} class="figure">
+      {label}
+    </th>
+  ))
+  const cellsOf = (figures: Figures = {}) =>
+    columns.map(({ name, label, text }) => {
+      const value = figures[name]
+      return (
+        <td key={name} class={name === 'errorsPerSecond' && value ? 'figure stderr' : 'figure'} data-label={label}>
+          {value !== undefined && text(value)}
+        </td>
+      )
+    })
+  return { heads, cellsOf }
+}
+
 /** Returns the first items, and a button for more. Every list is drawn this way, so the page's size is bounded. */
 export function useFirst<T>(items: readonly T[], count: number): [readonly T[], ComponentChildren] {
   const [limit, setLimit] = useState(count)
@@ -53,30 +144,25 @@ export function useFirst<T>(items: readonly T[], count: number): [readonly T[], 
   return [items.slice(0, limit), more]
 }
 
-export function percent(amount: number, total: number): string {
-  return `${total > 0 ? Math.min(100, (100 * amount) / total) : 0}%`
-}
-
-export function bytes(count: number): string {
-  return count >= 2 ** 30 ? `${Number((count / 2 ** 30).toFixed(1))} GiB` : `${Math.round(count / 2 ** 20)} MiB`
-}
-
-const timeFormat = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' })
-const dayFormat = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
-
 export function Time({ atMs }: { atMs: number }) {
-  const day = dayFormat.format(atMs)
   return (
     <time>
-      {day !== dayFormat.format() && `${day} `}
-      {timeFormat.format(atMs)}
+      {day(atMs) !== day() && `${day(atMs)} `}
+      {timeOfDay(atMs)}
     </time>
   )
 }
 
-/** No reds or yellows: those mean trouble. */
-const hues = [215, 160, 300, 188, 268, 110, 240]
+export function Age({ sinceMs }: { sinceMs: number }) {
+  const [, setNowMs] = useState(0)
+  const ageMs = Date.now() - sinceMs
+  useEffect(() => {
+    const timer = setTimeout(() => setNowMs(Date.now()), ageMs < 100_000 ? 1_000 : 30_000)
+    return () => clearTimeout(timer)
+  })
+  return <span title={`since ${day(sinceMs)} ${timeOfDay(sinceMs)}`}>{duration(ageMs)}</span>
+}
 
-export function colourOf(index: number): Record<string, string> {
-  return { '--hue': String(hues[index % hues.length] ?? hues[0]) }
+export function colourOf(name: string): Record<string, string> {
+  return { '--hue': String(hueOf(name)) }
 }

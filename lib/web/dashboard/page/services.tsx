@@ -1,115 +1,103 @@
-/** The services. The selected service also shows its tasks and its log. */
-import { useEffect, useRef } from 'preact/hooks'
-import type { NodeRow, ServiceRow, TaskRow } from '../protocol.js'
-import { compareTones } from '../summary.js'
-import { ActionButton, type Propose } from './confirm.js'
-import { Logs } from './logs.js'
-import { Badge, Bar, colourOf, Labels, Panel, useFirst } from './parts.js'
+/** A table of services with their live usage. */
+import type { ComponentChildren } from 'preact'
+import type { ServiceRow } from '../protocol.js'
+import { hrefOf } from './address.js'
+import { ServiceButtons } from './confirm.js'
+import { Badge, Bar, colourOf, figureCells, Panel, useFirst } from './parts.js'
+import { useSite } from './site.js'
 
-interface Shared {
-  readonly nodes: readonly NodeRow[]
-  readonly tasks: readonly TaskRow[]
-  readonly selected: string | undefined
-  readonly propose: Propose
-  readonly select: (service: string | undefined) => void
-}
-
-type Service = ServiceRow & { readonly index: number }
-
-export function Services({ services, ...shared }: Shared & { services: readonly Service[] }) {
-  const [first, more] = useFirst(services, 20)
-  const shown = services.filter(({ id }, at) => at < first.length || id === shared.selected)
+export function Services(props: { services: readonly ServiceRow[]; tools?: ComponentChildren; isOfOneStack?: boolean }) {
+  const { usage, identity } = useSite()
+  const [shown, more] = useFirst(props.services, 20)
+  const { heads, cellsOf } = figureCells(shown.map(({ id }) => usage.get(id)))
   return (
-    <Panel title="Services" tools={<small>Open a service for its tasks and logs</small>}>
-      <ul>
-        {shown.map((service) => (
-          <Entry key={service.id} {...shared} service={service} />
-        ))}
-      </ul>
-      {shown.length === 0 && <p class="muted">No services to show.</p>}
+    <Panel title="Services" tools={props.tools}>
+      {shown.length === 0 ? (
+        <p class="muted">No services to show.</p>
+      ) : (
+        <table>
+          <thead>
+            <tr>
+              <th>Name</th>
+              <th>State</th>
+              <th>Tasks</th>
+              {heads}
+              {identity.mayOperate && <th aria-label="Actions" />}
+            </tr>
+          </thead>
+          <tbody>
+            {shown.map((service) => (
+              <tr key={service.id} style={colourOf(service.name)}>
+                <td class="name">
+                  <Opener name={service.name} />{' '}
+                  {service.stack && !props.isOfOneStack && (
+                    <a class="label" href={hrefOf('stacks', service.stack)}>
+                      stack {service.stack}
+                    </a>
+                  )}{' '}
+                  <small>{noteOf(service)}</small>
+                </td>
+                <td>
+                  <ServiceState service={service} />
+                </td>
+                <td>
+                  <Replicas service={service} />
+                </td>
+                {cellsOf(usage.get(service.id))}
+                {identity.mayOperate && (
+                  <td class="figure">
+                    <ServiceButtons service={service} verbs={service.verbs.filter((verb) => verb !== 'restart').slice(0, 1)} />
+                  </td>
+                )}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
       {more}
     </Panel>
   )
 }
 
-function Entry({ service, nodes, tasks, selected, select, propose }: Shared & { service: Service }) {
-  const { id: target, name, mode, desired, reached, rollout } = service
-  const isOpen = selected === target
-  const opener = useRef<HTMLButtonElement>(null)
-  useEffect(() => {
-    if (isOpen) opener.current?.focus()
-  }, [isOpen])
+/** Opens with Space as well as with Enter, and the browser can open it in a new tab. */
+function Opener({ name }: { name: string }) {
+  const href = hrefOf('services', name)
+  const onKeyDown = (event: KeyboardEvent): void => {
+    if (event.key !== ' ') return
+    event.preventDefault()
+    location.hash = href
+  }
   return (
-    <li style={colourOf(service.index)}>
-      <div class="row service">
-        <button
-          type="button"
-          ref={opener}
-          class="opener"
-          aria-expanded={isOpen}
-          onClick={() => select(isOpen ? undefined : target)}
-        >
-          {name}
-        </button>
-        <span class="state">
-          <Badge tone={service.tone}>{service.state}</Badge>
-        </span>
-        {rollout ? (
-          <Bar
-            total={rollout.total}
-            parts={{ busy: rollout.done, bad: rollout.failed, ok: Math.max(0, reached - rollout.done) }}
-          />
-        ) : (
-          <Bar total={desired} parts={{ ok: reached }} />
-        )}
-        <span class="count">
-          {reached} / {desired}
-        </span>
-        {propose && (
-          <span class="row actions">
-            {mode === 'replicated' && (
-              <ActionButton propose={propose} name={name} action={{ verb: 'scale', target, replicas: desired }} />
-            )}
-            <ActionButton propose={propose} name={name} action={{ verb: 'restart', target }} />
-            {service.version > 1 && <ActionButton propose={propose} name={name} action={{ verb: 'rollback', target }} />}
-          </span>
-        )}
-      </div>
-      <small class="row facts">
-        <span>
-          {mode} · version {service.version}
-          {rollout && ` · ${rollout.done} of ${rollout.total} updated, ${rollout.failed} failed`}
-          {service.why !== '' && ` · ${service.why}`}
-        </span>
-        <Labels labels={isOpen ? service.labels : service.labels.slice(0, 6)} />
-      </small>
-      {isOpen && (
-        <div class="detail">
-          <code>{service.runs}</code>
-          <Tasks nodes={nodes} tasks={tasks.filter((task) => task.service === target)} />
-          <Logs service={target} />
-        </div>
-      )}
-    </li>
+    // biome-ignore lint/a11y/useSemanticElements: a button element has no address
+    <a class="opener" role="button" href={href} onKeyDown={onKeyDown}>
+      {name}
+    </a>
   )
 }
 
-function Tasks({ nodes, tasks }: Pick<Shared, 'nodes' | 'tasks'>) {
-  const [shown, more] = useFirst(
-    [...tasks].sort((a, b) => compareTones(a.tone, b.tone) || a.slot - b.slot),
-    6,
-  )
-  const names = new Map(nodes.map(({ id, name }) => [id, name]))
+function noteOf({ mode, policy, rollout, state }: ServiceRow): string {
+  if (state === 'canary') return ''
+  const progress =
+    rollout && `${rollout.done} of ${rollout.total} updated${rollout.failed > 0 ? `, ${rollout.failed} failed` : ''}`
+  return progress ?? (mode === 'replicated' ? '' : `${mode} ${policy?.split(', at ')[0] ?? ''}`)
+}
+
+/** A service whose tasks all run may still fail its clients, and must not look healthy then. */
+export function ServiceState({ service: { id, tone, state } }: { service: ServiceRow }) {
+  const problem = useSite().problems?.find(({ about }) => about.includes(id))
+  return problem && tone === 'ok' ? <Badge tone={problem.tone}>{state}, in trouble</Badge> : <Badge tone={tone}>{state}</Badge>
+}
+
+export function Replicas({ service: { desired, reached, rollout, state } }: { service: ServiceRow }) {
+  if (desired === 0 || state === 'scheduled') return null
+  const parts = rollout ? { busy: rollout.done, bad: rollout.failed, ok: Math.max(0, reached - rollout.done) } : { ok: reached }
   return (
-    <div class="tasks">
-      {shown.map(({ id, serviceName, slot, tone, state, node, version, why }) => (
-        <div key={id} class="row">
-          {serviceName}.{slot}
-          <Badge tone={tone}>{state}</Badge>
-          <small>{[names.get(node ?? ''), `version ${version}`, why].filter(Boolean).join(' · ')}</small>
-        </div>
-      ))}
-      {more}
-    </div>
+    <span class="replicas">
+      <Bar total={rollout?.total ?? desired} parts={parts} />
+      <span>
+        {Math.min(reached, desired)} / {desired}
+        {reached > desired && ` + ${reached - desired}`}
+      </span>
+    </span>
   )
 }

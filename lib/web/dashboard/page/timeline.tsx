@@ -9,7 +9,7 @@ export function Timeline({ events }: { events: readonly EventRow[] }) {
   const chosen = events.filter(({ by }) => !isRequestedOnly || by !== undefined)
   const [shown, more] = useFirst(
     chosen.sort((a, b) => Number(b.id) - Number(a.id)),
-    8,
+    6,
   )
   const tools = (
     <label class="muted">
@@ -30,6 +30,7 @@ export function Timeline({ events }: { events: readonly EventRow[] }) {
           </li>
         ))}
       </ul>
+      {shown.length === 0 && <p class="muted">No events.</p>}
       {more}
     </Panel>
   )

@@ -1,9 +1,13 @@
 import { useEffect, useState } from 'preact/hooks'
-import type { Patch, Rows } from '../protocol.js'
-import { follow } from './connection.js'
+import type { Patch, Reads, Rows } from '../protocol.js'
+import { ask, follow } from './connection.js'
 
 /** A table is absent until its first rows arrive. `lost` is set while the server is out of reach. */
-export type ClusterState = { readonly [Name in keyof Rows]?: readonly Rows[Name][] } & { readonly lost?: Error | undefined }
+export type ClusterState = { readonly [Name in keyof Rows]?: readonly Rows[Name][] } & {
+  readonly lost?: Error | undefined
+  /** The tab was hidden, and has not caught up yet. */
+  readonly isPaused?: boolean
+}
 
 export function useCluster(): ClusterState {
   const [state, setState] = useState<ClusterState>({})
@@ -12,16 +16,49 @@ export function useCluster(): ClusterState {
     return follow<Patch>('state', {
       opened: () => tables.clear(),
       lost: (lost) => setState((was) => ({ ...was, lost })),
+      paused: () => setState((was) => ({ ...was, isPaused: true })),
       received(patches) {
         for (const { table, set, removed } of patches) {
           const rows = tables.get(table) ?? new Map<string, object>()
           tables.set(table, rows)
           for (const row of set) rows.set(row.id, row)
           for (const id of removed) rows.delete(id)
-          setState((was) => ({ ...was, lost: undefined, [table]: [...rows.values()] }))
+          const isCurrent = ['nodes', 'services', 'tasks'].every((name) => tables.has(name))
+          setState((was) => ({ ...was, lost: undefined, ...(isCurrent && { isPaused: false }), [table]: [...rows.values()] }))
         }
       },
     })
   }, [])
+  return state
+}
+
+/**
+ * Asks now, whenever `revision` changes, and every `everyMs` while the tab is visible. A failure keeps the last answer.
+ * Without a path, nothing is asked.
+ */
+export function useRead<Name extends keyof Reads>(
+  name: Name,
+  path: string | undefined,
+  { revision = '', everyMs }: { readonly revision?: string; readonly everyMs?: number } = {},
+): { readonly answer?: Reads[Name]; readonly fault?: string } {
+  const [state, setState] = useState<{ answer?: Reads[Name]; fault?: string }>({})
+  useEffect(() => {
+    if (path === undefined) return undefined
+    const stop = new AbortController()
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const read = async (): Promise<void> => {
+      try {
+        if (everyMs === undefined || !document.hidden) setState({ answer: await ask(name, path, stop.signal) })
+      } catch (error) {
+        if (!stop.signal.aborted) setState((was) => ({ ...was, fault: (error as Error).message }))
+      }
+      if (everyMs !== undefined && !stop.signal.aborted) timer = setTimeout(() => void read(), everyMs)
+    }
+    void read()
+    return () => {
+      stop.abort()
+      clearTimeout(timer)
+    }
+  }, [name, path, revision, everyMs])
   return state
 }

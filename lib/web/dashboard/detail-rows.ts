@@ -1,0 +1,67 @@
+/** Turns versions, runs, releases and plans into what the page shows. Pure. */
+import type { StackRelease } from '../../contract/releases.js'
+import type { ServiceVersion } from '../../contract/rollouts.js'
+import type { PastRun } from '../../contract/service-state.js'
+import { clipped } from '../../model/event.js'
+import type { HttpPorts, Route } from '../../model/http-route.js'
+import type { DrainedService, FieldChange } from '../../model/service-plan.js'
+import type { Line, ReleaseRow, RunRow, Tone, VersionRow } from './protocol.js'
+import { compareTones } from './summary.js'
+
+const tones: Readonly<Record<string, Tone>> = { good: 'ok', succeeded: 'ok', failed: 'bad', 'timed-out': 'bad', running: 'busy' }
+
+/** A host has HTTPS if any of its routes has a certificate. */
+export function routeUrls(routes: readonly Route[], ports: HttpPorts = { http: 80, https: 443 }): string[] {
+  const urls = routes.map(({ host = '*', path = '/' }) => {
+    const scheme = routes.some((other) => other.tls !== undefined && (other.host ?? '*') === host) ? 'https' : 'http'
+    const port = ports[scheme]
+    return `${scheme}://${host}${port === 0 || port === (scheme === 'https' ? 443 : 80) ? '' : `:${port}`}${path}`
+  })
+  return [...new Set(urls)]
+}
+
+export function versionRow(version: ServiceVersion): VersionRow {
+  const { specVersion, verdict: state = 'current', changes, changesOnRollback } = version
+  return {
+    version: specVersion,
+    state,
+    tone: state === 'current' ? 'busy' : (tones[state] ?? 'off'),
+    replacedAtMs: version.replacedAt?.getTime(),
+    changes: changes?.map(changeText),
+    changesOnRollback: changesOnRollback?.map(changeText),
+  }
+}
+
+function changeText({ path, type, from, to }: FieldChange): string {
+  const values = [from, to].filter((value) => value !== undefined).map((value) => clipped(JSON.stringify(value)))
+  const short = values.map((value) => value.replace(/(@sha256:\w{12})\w+/, '$1'))
+  return `${{ added: '+', removed: '−', changed: '~' }[type]} ${path} ${short.join(' → ')}`.trimEnd()
+}
+
+export function runRow({ state, startedAt, endedAt, why = '' }: PastRun): RunRow {
+  return { state, tone: tones[state] ?? 'off', atMs: startedAt.getTime(), endedAtMs: endedAt?.getTime(), why }
+}
+
+export function releaseRow({ number, at, by, outcome, reason, rollbackTo, changes }: StackRelease): ReleaseRow {
+  const note = [by && `by ${by}`, rollbackTo && `restores release ${rollbackTo}`, reason].filter(Boolean).join(' · ')
+  const texts = changes.map(({ action, kind, name }) => `${{ create: '+', remove: '−', update: '~' }[action]} ${kind} ${name}`)
+  return { number, atMs: at.getTime(), state: outcome, tone: tones[outcome] ?? 'off', note, changes: texts }
+}
+
+/** One line for each service, the worst first. */
+export function drainLines(plans: readonly DrainedService[]): Line[] {
+  const lines = plans.map(({ name, steps, isCut, leastRunning, unplaced }): Line => {
+    const tasks = (count: number): string => `${isCut ? 'over ' : ''}${count} ${count === 1 ? 'task' : 'tasks'}`
+    const moves = steps.filter(({ to }) => to !== undefined)
+    const targets = clipped([...new Set(moves.map(({ to }) => to))].join(', '))
+    const isDown = moves.length > 0 && leastRunning === 0
+    const parts = [
+      moves.length > 0 && `moves ${tasks(moves.length)} to ${targets}`,
+      steps.length > moves.length && `stops ${tasks(steps.length - moves.length)}`,
+      isDown && 'for a moment no task runs',
+      unplaced && `${unplaced.count} cannot be placed: ${unplaced.why}`,
+    ]
+    return { tone: unplaced ? 'bad' : isDown ? 'warn' : 'ok', text: `${name}: ${parts.filter(Boolean).join('; ')}` }
+  })
+  return lines.sort((a, b) => compareTones(a.tone, b.tone))
+}

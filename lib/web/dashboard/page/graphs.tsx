@@ -1,0 +1,87 @@
+/** The last hour. The library that draws it is loaded with the first graph. */
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { Figures, Point } from '../protocol.js'
+import { timeOfDay } from './format.js'
+import type { Graph as Drawn } from './lazy/graphs.js'
+import { Fault, figureColumns, Panel } from './parts.js'
+import { useRead } from './use-cluster.js'
+
+/** The managers add a point this often. */
+const stepMs = 10_000
+/** A young service fills the width, but its graph spans at least five minutes. */
+const pointsMin = 30
+
+type Column = (typeof figureColumns)[number]
+
+/** A second line in the same graph. */
+const seconds: Partial<Record<Column['name'], readonly [keyof Figures, string]>> = {
+  latencyMs: ['latencyP95Ms', 'p95'],
+  cpus: ['hostCpus', 'host'],
+  memoryBytes: ['hostMemoryBytes', 'host'],
+}
+
+export function Graphs({ of, path }: { of: 'service' | 'stack' | 'node'; path: string }) {
+  const { answer = [], fault } = useRead('history', `${path}?of=${of}`, { everyMs: stepMs })
+  const namesOf = ({ name }: Column) =>
+    [name, seconds[name]?.[0] ?? []].flat().filter((each) => answer.some((point) => point[each] !== undefined))
+  const measured = figureColumns.filter((column) => namesOf(column).length > 0)
+  const missing = figureColumns.filter((column) => !measured.includes(column)).map(({ label }) => label)
+  const first = answer.findIndex((point) => Object.keys(point).length > 1)
+  const points = answer.slice(Math.max(0, Math.min(first, answer.length - pointsMin)))
+  if (answer.length === 0 && fault === undefined) return null
+  return (
+    <Panel title="Last hour" tools={missing.length > 0 && <small>No figures for: {missing.join(', ')}</small>}>
+      <Fault text={fault} />
+      <div class="graphs">
+        {measured.map((column) => (
+          <Graph key={namesOf(column).join()} column={column} names={namesOf(column)} points={points} />
+        ))}
+      </div>
+    </Panel>
+  )
+}
+
+function Graph({ column, names, points }: { column: Column; names: readonly (keyof Figures)[]; points: readonly Point[] }) {
+  const { name, label, text } = column
+  const box = useRef<HTMLDivElement>(null)
+  const [drawn, setDrawn] = useState<Drawn | undefined>(undefined)
+  const [fault, setFault] = useState('')
+  const [pointed, setPointed] = useState<number | undefined>(undefined)
+  useEffect(() => {
+    const colours = names.map((each) => (each !== name ? '--muted' : name === 'errorsPerSecond' ? '--bad' : '--accent'))
+    const drawing = import('./lazy/graphs.js').then(
+      ({ drawGraph }) =>
+        drawGraph(box.current ?? document.createElement('div'), {
+          colours,
+          text,
+          isBinary: name === 'memoryBytes',
+          onPoint: setPointed,
+        }),
+      () => void setFault('The graph could not be loaded. Reload the page.'),
+    )
+    void drawing.then(setDrawn)
+    return () => void drawing.then((graph) => graph?.destroy())
+  }, [])
+  useEffect(() => {
+    drawn?.update(
+      points.map(({ atMs }) => atMs),
+      names.map((each) => points.map((point) => point[each] ?? null)),
+    )
+  }, [drawn, points.at(-1)])
+  // The newest step may not be complete yet.
+  const point = points[pointed ?? -1] ?? points.slice(-2).findLast((each) => names.some((name) => each[name] !== undefined))
+  const [secondName, secondLabel] = seconds[name] ?? []
+  const [value, second] = [point?.[name], secondName && point?.[secondName]]
+  const highest = Math.max(...points.flatMap((each) => names.map((name) => each[name] ?? 0)))
+  return (
+    <figure>
+      <figcaption class="row">
+        {label} <b>{value === undefined ? '–' : text(value)}</b>
+        <small>{second !== undefined && `${secondLabel} ${text(second)}`}</small>
+        <small class="end">{pointed !== undefined && point && timeOfDay(point.atMs)}</small>
+      </figcaption>
+      <Fault text={fault} />
+      <div ref={box} role="img" aria-label={`${label} in the last hour: at most ${text(highest)}`} />
+    </figure>
+  )
+}

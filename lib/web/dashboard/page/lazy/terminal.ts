@@ -1,0 +1,93 @@
+import { FitAddon } from '@xterm/addon-fit'
+import { Terminal } from '@xterm/xterm'
+import styles from '@xterm/xterm/css/xterm.css'
+import { type TerminalEnd, terminalPieceBytes } from '../../protocol.js'
+
+interface TerminalOptions {
+  readonly task: string
+  readonly command: readonly string[]
+  readonly token: string
+  /** False for a process, whose command reads whole lines and echoes nothing. */
+  readonly hasTerminal: boolean
+  readonly onEnd: (end: TerminalEnd) => void
+}
+
+/** A browser cannot slow a WebSocket down. Output beyond this backlog is dropped, so that Ctrl-C still gets through. */
+const backlogBytesMax = 4 * 1024 * 1024
+
+document.head.appendChild(document.createElement('style')).textContent = styles
+
+/** Returns a function that closes the terminal. */
+export function openTerminal(box: HTMLElement, { task, command, token, hasTerminal, onEnd }: TerminalOptions): () => void {
+  const terminal = new Terminal({
+    convertEol: !hasTerminal,
+    fontSize: 13,
+    fontFamily: getComputedStyle(box).getPropertyValue('--mono'),
+    theme: { background: '#0f1218' },
+    // A task's output must not offer links.
+    linkHandler: { activate: () => undefined },
+  })
+  const fit = new FitAddon()
+  terminal.loadAddon(fit)
+  terminal.open(box)
+  terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === 'Tab' && shiftKey))
+  fit.fit()
+  const sizes = new ResizeObserver(() => fit.fit())
+  sizes.observe(box)
+
+  const url = new URL('api/terminal', location.href.replace(/^http/, 'ws'))
+  const size = hasTerminal ? Object.entries({ columns: String(terminal.cols), rows: String(terminal.rows) }) : []
+  url.search = String(new URLSearchParams([['task', task], ...command.map((word) => ['word', word]), ...size]))
+  const socket = new WebSocket(url, ['skein', token])
+  socket.binaryType = 'arraybuffer'
+  let end: TerminalEnd = { why: 'the connection was lost' }
+  let backlogBytes = 0
+  socket.onopen = () => terminal.focus()
+  socket.onclose = () => onEnd(end)
+  socket.onmessage = ({ data }: MessageEvent<string | ArrayBuffer>) => {
+    if (typeof data === 'string') end = JSON.parse(data)
+    else if (backlogBytes < backlogBytesMax) {
+      backlogBytes += data.byteLength
+      terminal.write(new Uint8Array(data), () => {
+        backlogBytes -= data.byteLength
+      })
+    }
+  }
+  const send = (text: string): void => {
+    const bytes = new TextEncoder().encode(text)
+    for (let at = 0; at < bytes.length && socket.readyState === WebSocket.OPEN; at += terminalPieceBytes)
+      socket.send(bytes.subarray(at, at + terminalPieceBytes))
+  }
+  terminal.onData(hasTerminal ? send : lineEditor(terminal, send))
+  terminal.onResize(({ cols: columns, rows }) => {
+    if (hasTerminal && socket.readyState === WebSocket.OPEN) socket.send(JSON.stringify({ columns, rows }))
+  })
+  return () => {
+    socket.onclose = null
+    socket.onmessage = null
+    // A browser logs an error if a socket closes before it has opened.
+    if (socket.readyState === WebSocket.CONNECTING) socket.onopen = () => socket.close()
+    else socket.close()
+    sizes.disconnect()
+    terminal.dispose()
+  }
+}
+
+/** Does what a terminal's line discipline would: echo, Backspace and Enter. */
+function lineEditor(terminal: Terminal, send: (text: string) => void): (typed: string) => void {
+  const line: string[] = []
+  return (typed) => {
+    if (typed.startsWith('\u001b')) return
+    for (const char of typed) {
+      if (char === '\r') {
+        terminal.write('\n')
+        send(`${line.splice(0).join('')}\n`)
+      } else if (char === '\u007f') {
+        if (line.pop() !== undefined) terminal.write('\b \b')
+      } else if (char >= ' ') {
+        line.push(char)
+        terminal.write(char)
+      }
+    }
+  }
+}

@@ -1,0 +1,45 @@
+import type { NodeRow } from '../protocol.js'
+import { amount, bytes } from './format.js'
+import { Graphs } from './graphs.js'
+import { Meters, NodeBadges, NodeButton } from './nodes.js'
+import { Badge, Facts, labelsOf, Title } from './parts.js'
+import { Problems } from './problems.js'
+import { useSite } from './site.js'
+import { Tasks } from './tasks.js'
+import { Timeline } from './timeline.js'
+
+export function NodePage({ node }: { node: NodeRow }) {
+  const { tasks, events, problems, isOld } = useSite()
+  const { id, name, state, why, address, labels, reserved } = node
+  const isExplained = problems?.some(({ subject }) => subject === id)
+  const reservations = [
+    reserved.cpus > 0 && `${amount(reserved.cpus)} cores`,
+    reserved.memoryBytes > 0 && bytes(reserved.memoryBytes),
+  ]
+  const facts = {
+    Why: !isExplained && why !== state && why,
+    Address: address || 'dials out',
+    Host: node.facts.join(' · '),
+    Reserved: reservations.filter(Boolean).join(' · '),
+    Labels: labelsOf(labels),
+  }
+  return (
+    <>
+      <div class="panel stack">
+        <Title kind="Node" name={name}>
+          {state === 'ready' && !isOld && <Badge tone="ok">ready</Badge>}
+          <NodeBadges node={node} />
+          <span class="end">
+            <NodeButton node={node} />
+          </span>
+        </Title>
+        <Facts facts={facts} />
+        <Meters node={node} />
+      </div>
+      <Problems about={[id]} here={id} />
+      <Graphs of="node" path={id} />
+      <Tasks tasks={tasks.filter((task) => task.node === id)} of={{ kind: 'node', id }} />
+      <Timeline events={events.filter((event) => (event.kind === 'node' || event.kind === 'leader') && event.name === name)} />
+    </>
+  )
+}

@@ -1,0 +1,58 @@
+import { hrefOf } from './address.js'
+import { Age, Panel, useFirst } from './parts.js'
+import { useSite } from './site.js'
+
+/**
+ * The list of `cluster.problems()`.
+ * @param about Keeps the problems of these services or this node, and hides an empty list.
+ * @param here The id of the page's own service or node, to which no link leads.
+ */
+export function Problems({ about, here }: { about?: readonly string[]; here?: string }) {
+  const { problems, services, nodes, isOld } = useSite()
+  const chosen = (problems ?? []).filter((problem) => about === undefined || problem.about.some((id) => about.includes(id)))
+  const [shown, more] = useFirst(
+    chosen.sort((a, b) => a.rank - b.rank),
+    5,
+  )
+  const hrefTo = (id: string | undefined): string | undefined => {
+    if (id === here) return undefined
+    const [service, node] = [services, nodes].map((rows) => rows.find((row) => row.id === id))
+    return service ? hrefOf('services', service.name) : node && hrefOf('nodes', node.name)
+  }
+  if (shown.length === 0 && about !== undefined) return null
+  if (shown.length === 0) {
+    const isKnown = problems !== undefined && !isOld
+    // The list waits a few seconds before it counts a missing task, and the page must not contradict its own table meanwhile.
+    const isWell = isKnown && !services.some(({ tone }) => tone === 'bad')
+    const doubt = isKnown ? 'No problem has lasted so far.' : 'Whether something is wrong now is not known.'
+    return (
+      <p class={`problems notice ${isWell ? 'ok' : 'off'}`}>
+        <b>{isWell ? 'Nothing is wrong.' : doubt}</b>
+      </p>
+    )
+  }
+  return (
+    <div class="problems">
+      <Panel title="Needs attention">
+        {shown.map(({ id, tone, title, detail, remedy, sinceMs, isOld, subject }) => (
+          <div key={id} class={`notice ${isOld ? 'off' : tone}`}>
+            <div class="row">
+              {linked(title, hrefTo(subject))}
+              <small class="end">
+                {isOld && 'may have ended · '}
+                {sinceMs !== undefined && <Age sinceMs={sinceMs} />}
+              </small>
+            </div>
+            {detail}
+            <small>{remedy}</small>
+          </div>
+        ))}
+        {more}
+      </Panel>
+    </div>
+  )
+}
+
+function linked(title: string, href: string | undefined) {
+  return href === undefined ? <b>{title}</b> : <a href={href}>{title}</a>
+}

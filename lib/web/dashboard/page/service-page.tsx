@@ -1,0 +1,104 @@
+import type { RunRow, ServiceRow, VersionRow } from '../protocol.js'
+import { hrefOf } from './address.js'
+import { ActionButton, ServiceButtons } from './confirm.js'
+import { duration } from './format.js'
+import { Graphs } from './graphs.js'
+import { Logs } from './logs.js'
+import { Badge, Changes, Facts, Fault, labelsOf, linksOf, Panel, Time, Title } from './parts.js'
+import { Problems } from './problems.js'
+import { Replicas, ServiceState } from './services.js'
+import { useSite } from './site.js'
+import { Tasks } from './tasks.js'
+import { Timeline } from './timeline.js'
+import { useRead } from './use-cluster.js'
+
+export function ServicePage({ service }: { service: ServiceRow }) {
+  const { tasks, events, problems, isOld } = useSite()
+  const { id, name, stack, mode, policy, rollout, runs, why, labels } = service
+  const { answer, fault } = useRead('service', id, { revision: `${service.revision} ${isOld}` })
+  const isExplained = problems?.some(({ subject }) => subject === id)
+  const facts = {
+    URLs: linksOf(answer?.urls),
+    Runs: runs && <code>{runs}</code>,
+    Mode: `${mode}${policy ? `, ${policy}` : ''}`,
+    Rollout: service.state !== 'canary' && rollout && `${rollout.done} of ${rollout.total} updated, ${rollout.failed} failed`,
+    Why: !isExplained && why,
+    Stack: stack && <a href={hrefOf('stacks', stack)}>{stack}</a>,
+    Labels: labelsOf(labels),
+  }
+  return (
+    <>
+      <div class="panel stack">
+        <Title kind="Service" name={name}>
+          <ServiceState service={service} />
+          <Replicas service={service} />
+          <span class="row end">
+            <ServiceButtons service={service} verbs={service.verbs} />
+          </span>
+        </Title>
+        <Facts facts={facts} />
+        <Fault text={fault} />
+      </div>
+      <Problems about={[id]} here={id} />
+      <Graphs of="service" path={id} />
+      <Tasks tasks={tasks.filter((task) => task.service === id)} of={{ kind: 'service', id }} />
+      <Logs service={id} />
+      <div class="split">
+        <div class="stack">
+          {answer !== undefined && answer.runs.length > 0 && <Runs runs={answer.runs} />}
+          <Versions service={service} versions={answer?.versions ?? []} />
+        </div>
+        <Timeline events={events.filter((event) => event.kind !== 'node' && event.name.replace(/\.\d+$/, '') === name)} />
+      </div>
+    </>
+  )
+}
+
+function Versions({ service: { id, name }, versions }: { service: ServiceRow; versions: readonly VersionRow[] }) {
+  const { mayOperate } = useSite().identity
+  return (
+    <Panel title="Versions">
+      <ul>
+        {versions.map(({ version, state, tone, replacedAtMs, changes, changesOnRollback }) => (
+          <li key={version}>
+            <div class="row">
+              <b>Version {version}</b>
+              <Badge tone={tone}>{state}</Badge>
+              {replacedAtMs !== undefined && (
+                <small>
+                  until <Time atMs={replacedAtMs} />
+                </small>
+              )}
+              {mayOperate && state !== 'current' && changesOnRollback?.length !== 0 && (
+                <span class="end">
+                  <ActionButton
+                    name={`${name} to version ${version}`}
+                    action={{ verb: 'rollback', target: id, to: version }}
+                    changes={changesOnRollback}
+                  />
+                </span>
+              )}
+            </div>
+            {changes && (changes.length > 0 ? <Changes changes={changes} /> : <small>The same spec, started anew.</small>)}
+          </li>
+        ))}
+      </ul>
+    </Panel>
+  )
+}
+
+function Runs({ runs }: { runs: readonly RunRow[] }) {
+  return (
+    <Panel title="Runs">
+      <ul>
+        {runs.map(({ state, tone, atMs, endedAtMs, why }) => (
+          <li key={atMs} class="row">
+            <Time atMs={atMs} />
+            <Badge tone={tone}>{state}</Badge>
+            <small>{[endedAtMs && `took ${duration(endedAtMs - atMs)}`, why].filter(Boolean).join(' · ')}</small>
+          </li>
+        ))}
+      </ul>
+    </Panel>
+  )
+}

@@ -1,0 +1,50 @@
+import { useRef, useState } from 'preact/hooks'
+import { signIn } from './connection.js'
+
+export function SignIn(props: { refusal: string | undefined; acceptsKeys: boolean; onSignedIn: () => void }) {
+  const input = useRef<HTMLInputElement>(null)
+  const [refusal, setRefusal] = useState(props.refusal)
+  const [isSending, setSending] = useState(false)
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    // The server knows where the managers are, so the key's addresses stay here.
+    const [key] = /SKN-A1-[0-9a-z-]+/i.exec(input.current?.value.replace(/\s/g, '') ?? '') ?? []
+    if (key === undefined) setRefusal('An access key begins with skein://SKN-A1-. A join string does not sign in.')
+    else {
+      setSending(true)
+      signIn(key).then(props.onSignedIn, (error: Error) => {
+        setRefusal(error.message)
+        setSending(false)
+      })
+    }
+  }
+  return (
+    <form class="panel closed" onSubmit={submit}>
+      <h1>skein</h1>
+      {refusal && (
+        <p role="alert" class="notice bad">
+          {refusal}
+        </p>
+      )}
+      {props.acceptsKeys ? (
+        <>
+          <label class="stack">
+            Access key
+            <input ref={input} type="password" required autocomplete="current-password" placeholder="skein://SKN-A1-…" />
+          </label>
+          <button type="submit" class="primary" disabled={isSending}>
+            Sign in
+          </button>
+          <small>
+            An admin makes a key with <code>skein access create</code>. A link from <code>skein dashboard</code> needs no key.
+          </small>
+        </>
+      ) : (
+        <p class="muted">
+          An access key signs in only over HTTPS or on loopback. Here, open a new link from <code>skein dashboard</code> or{' '}
+          <code>peer.dashboard.link()</code>.
+        </p>
+      )}
+    </form>
+  )
+}

@@ -1,0 +1,64 @@
+import type { ServiceRow } from '../protocol.js'
+import { ActionButton } from './confirm.js'
+import { Graphs } from './graphs.js'
+import { Badge, Changes, Facts, Fault, linksOf, Panel, Time, Title } from './parts.js'
+import { Problems } from './problems.js'
+import { Services } from './services.js'
+import { useSite } from './site.js'
+import { Tasks } from './tasks.js'
+import { Timeline } from './timeline.js'
+import { useRead } from './use-cluster.js'
+
+/** The outcome of a release is recorded after its services have settled. */
+const releasesEveryMs = 10_000
+
+export function StackPage({ name, services }: { name: string; services: readonly ServiceRow[] }) {
+  const { tasks, events, identity } = useSite()
+  const path = encodeURIComponent(name)
+  const revision = services
+    .map((service) => service.revision)
+    .sort()
+    .join()
+  const { answer, fault } = useRead('stack', path, { revision, everyMs: releasesEveryMs })
+  const [ids, names] = [new Set(services.map(({ id }) => id)), new Set(services.map((service) => service.name))]
+  return (
+    <>
+      <div class="panel stack">
+        <Title kind="Stack" name={name} />
+        <Facts facts={{ URLs: linksOf(answer?.urls) }} />
+        <Fault text={fault} />
+      </div>
+      <Problems about={[...ids]} />
+      <Graphs of="stack" path={path} />
+      <Services services={services} isOfOneStack />
+      <Tasks tasks={tasks.filter(({ service }) => ids.has(service))} />
+      <div class="split">
+        <Panel title="Releases">
+          <ul>
+            {answer?.releases.map(({ number, atMs, state, tone, note, changes }, at) => (
+              <li key={number}>
+                <div class="row">
+                  <b>Release {number}</b>
+                  <Badge tone={tone}>{state}</Badge>
+                  <Time atMs={atMs} />
+                  <small>{note}</small>
+                  {identity.mayOperate && at > 0 && tone === 'ok' && (
+                    <span class="end">
+                      <ActionButton
+                        name={`${name} to release ${number}`}
+                        action={{ verb: 'rollbackStack', target: name, to: number }}
+                      />
+                    </span>
+                  )}
+                </div>
+                <Changes changes={changes} />
+              </li>
+            ))}
+          </ul>
+          {answer?.releases.length === 0 && <p class="muted">No deploy is recorded.</p>}
+        </Panel>
+        <Timeline events={events.filter((event) => event.kind !== 'node' && names.has(event.name.replace(/\.\d+$/, '')))} />
+      </div>
+    </>
+  )
+}

@@ -1,0 +1,80 @@
+import type { TaskRow } from '../protocol.js'
+import { compareNames, compareTones } from '../summary.js'
+import { hrefOf } from './address.js'
+import { Age, Badge, figureCells, Panel, useFirst } from './parts.js'
+import { useSite } from './site.js'
+import { useRead } from './use-cluster.js'
+
+/** Each reading asks the nodes. */
+const usageEveryMs = 5_000
+
+/** @param of The service or node that has all of the tasks. Its page also shows their usage. */
+export function Tasks({ tasks, of }: { tasks: readonly TaskRow[]; of?: { kind: 'service' | 'node'; id: string } }) {
+  const { nodes, services, identity, isOld } = useSite()
+  const [shown, more] = useFirst(
+    [...tasks].sort((a, b) => compareTones(a.tone, b.tone) || compareNames(a.serviceName, b.serviceName) || a.slot - b.slot),
+    10,
+  )
+  const { answer, fault } = useRead('taskUsage', of && !isOld ? `${of.id}?of=${of.kind}` : undefined, { everyMs: usageEveryMs })
+  const usage = new Map(fault || isOld ? [] : answer?.map((row) => [row.id, row]))
+  const { heads, cellsOf } = figureCells(shown.map(({ id }) => usage.get(id)))
+  const names = new Map(nodes.map(({ id, name }) => [id, name]))
+  const withShell = new Set(services.filter(({ shell }) => shell && identity.mayOpenTerminal).map(({ id }) => id))
+  const hasShells = shown.some(({ service }) => withShell.has(service))
+  const row = (task: TaskRow) => {
+    const { id, service, serviceName, slot, tone, state, version, why, restarts } = task
+    const [name, node] = [`${serviceName}.${slot}`, names.get(task.node ?? '')]
+    return (
+      <tr key={id}>
+        <td>{of?.kind === 'service' ? <b>{name}</b> : <a href={hrefOf('services', serviceName)}>{name}</a>}</td>
+        <td class="name">
+          <Badge tone={tone}>{state}</Badge> {tone !== 'ok' && <small>{why}</small>}
+        </td>
+        {of?.kind !== 'node' && <td>{node && <a href={hrefOf('nodes', node)}>{node}</a>}</td>}
+        <td class="figure" data-label="Version">
+          {version}
+        </td>
+        <td class="figure" data-label="Age">
+          <Age sinceMs={task.createdAtMs} />
+        </td>
+        <td class={restarts === '0' ? 'figure' : 'figure stderr'} data-label="Restarts">
+          {restarts}
+        </td>
+        {cellsOf(usage.get(id))}
+        {hasShells && (
+          <td class="figure">
+            {task.isRunning && !isOld && withShell.has(service) && (
+              <a href={hrefOf('terminal', id)} aria-label={`Terminal in ${name}`}>
+                Terminal
+              </a>
+            )}
+          </td>
+        )}
+      </tr>
+    )
+  }
+  return (
+    <Panel title="Tasks">
+      {shown.length === 0 ? (
+        <p class="muted">No task runs.</p>
+      ) : (
+        <table>
+          <thead>
+            <tr>
+              <th>Task</th>
+              <th>State</th>
+              {of?.kind !== 'node' && <th>Node</th>}
+              <th class="figure">Version</th>
+              <th class="figure">Age</th>
+              <th class="figure">Restarts</th>
+              {heads}
+              {hasShells && <th aria-label="Actions" />}
+            </tr>
+          </thead>
+          <tbody>{shown.map(row)}</tbody>
+        </table>
+      )}
+      {more}
+    </Panel>
+  )
+}

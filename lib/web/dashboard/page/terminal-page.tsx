@@ -1,0 +1,72 @@
+/** A shell in a task. The library that draws it is loaded with this page. */
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { TerminalEnd } from '../protocol.js'
+import { hrefOf } from './address.js'
+import { token } from './connection.js'
+import { Title } from './parts.js'
+import { useSite } from './site.js'
+
+export function TerminalPage({ id }: { id: string }) {
+  const { tasks, services, identity } = useSite()
+  // The output stays on the screen when the task ends.
+  const [task] = useState(() => tasks.find((each) => each.id === id))
+  const [shell] = useState(() => services.find((each) => each.id === task?.service)?.shell)
+  if (task === undefined || shell === undefined || !identity.mayOpenTerminal)
+    return (
+      <div class="panel stack">
+        <Title kind="No terminal:" name={id} />
+        <p>The task has ended, or this session may not run commands in it.</p>
+      </div>
+    )
+  return (
+    <div class="panel stack">
+      <Title kind="Terminal" name={`${task.serviceName}.${task.slot}`}>
+        <a class="end" href={hrefOf('services', task.serviceName)}>
+          Back to {task.serviceName}
+        </a>
+      </Title>
+      <Screen task={id} hasTerminal={shell === 'terminal'} />
+    </div>
+  )
+}
+
+function Screen({ task, hasTerminal }: { task: string; hasTerminal: boolean }) {
+  const box = useRef<HTMLDivElement>(null)
+  const input = useRef<HTMLInputElement>(null)
+  // Without a terminal, `-i` makes the shell show its prompt, and `+m` keeps it from asking for job control.
+  const [command, setCommand] = useState(hasTerminal ? ['sh'] : ['sh', '-i', '+m'])
+  const [end, setEnd] = useState<TerminalEnd | undefined>(undefined)
+  useEffect(() => {
+    setEnd(undefined)
+    const opening = import('./lazy/terminal.js').then(
+      ({ openTerminal }) =>
+        box.current && openTerminal(box.current, { task, command, hasTerminal, token: token(), onEnd: setEnd }),
+      () => void setEnd({ why: 'the terminal could not be loaded; reload the page' }),
+    )
+    return () => void opening.then((close) => close?.())
+  }, [command])
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    setCommand(input.current?.value.trim().split(/\s+/) ?? command)
+  }
+  return (
+    <>
+      <form class="row" onSubmit={submit}>
+        <input ref={input} aria-label="Command" required autocapitalize="none" defaultValue={command.join(' ')} />
+        <button type="submit">Start anew</button>
+        <small>
+          {!hasTerminal && 'A process has no terminal, so input is sent line by line, and Ctrl-C stops nothing. '}
+          Shift+Tab leaves the screen.
+        </small>
+      </form>
+      {end && (
+        <p role="status" class={`notice ${'why' in end ? 'bad' : 'off'}`}>
+          {'why' in end ? `Ended: ${end.why}` : `The command ended with code ${end.exitCode}.`}
+        </p>
+      )}
+      <div class="screen">
+        <div ref={box} />
+      </div>
+    </>
+  )
+}
