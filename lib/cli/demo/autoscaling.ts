@@ -26,6 +26,6 @@ export async function playAutoscaling({ fleet, cluster, ms, check }: Stage, traf
     const fromMs = performance.now()
     const answer = JSON.parse(await fetchText(traffic.url)) as { service: string }
     ms.woken = since(fromMs)
-    return answer.service === service ? undefined : `${answer.service} answered`
+    return answer.service === (await cluster.services.get(service)).id ? undefined : `${answer.service} answered`
   })
 }
