@@ -11,6 +11,8 @@ export interface Scalable {
   readonly reserve: Resources
   readonly running: number
   readonly isGrowing: boolean
+  /** For how long the service has had its count. */
+  readonly countAgeMs?: number
   /** A task has started moments ago, and may use the processor for that. */
   readonly hasYoungTask: boolean
   /** The fewest replicas while the service is awake. */
@@ -120,7 +122,9 @@ function withinQuota({ name, count, overQuota }: Scalable, wanted: number): { mo
 
 function obstacleOf(service: Scalable, missing: string | undefined, wanted: number): ScalingObstacle | undefined {
   const { name, autoscale, running, whySleepless } = service
-  if (autoscale.min === 0 && running === 0)
+  // A slow start is no obstacle while its clients still wait.
+  const isOverdue = (service.countAgeMs ?? 0) + obstacleMs >= (autoscale.wakeTimeoutMs ?? autoscaleDefaults.wakeTimeoutMs)
+  if (autoscale.min === 0 && running === 0 && isOverdue)
     return { kind: 'wake', text: `${name} is awake, but no task has become ready for its clients; see skein service ps ${name}` }
   if (missing !== undefined) return { kind: 'figures', text: `${missing}, so ${name} does not shrink` }
   if (wanted > autoscale.max)

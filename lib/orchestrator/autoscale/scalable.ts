@@ -36,6 +36,7 @@ export function scalableOf(view: View, service: Service, nowMs: number, whySleep
     count,
     reserve: resolved.task.reserve,
     running,
+    countAgeMs: nowMs - count.atMs,
     isGrowing: count.hasGrown === true && nowMs - count.atMs < surgeMs,
     hasYoungTask:
       unsteady.size > 0 ||

@@ -156,7 +156,9 @@ t.test('a wake that starts no task is reported', async (t) => {
   cluster.sleep()
   for (const { id } of cluster.tables.nodes()) cluster.apply({ op: 'node.update', id, availability: 'pause' })
   cluster.apply(...wakeOps(cluster.record, undefined))
-  cluster.run(12, requests(0))
+  cluster.run(55, requests(0))
+  t.equal(cluster.shown.scaling?.obstacle, undefined, 'not while its clients still wait')
+  cluster.run(7, requests(0))
   t.equal(cluster.shown.scaling?.obstacle?.kind, 'wake')
 })
 
