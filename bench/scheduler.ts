@@ -1,7 +1,9 @@
-/** `npm run bench:scheduler -- [--only start,tables,cost,update,loop] [--runs N] [--tasks N] [--setup-seconds N] [--format json]` */
+/** `npm run bench:scheduler -- [--only start,tables,google,cost,update,loop] [--runs N] [--tasks N] [--setup-seconds N] [--format json]` */
+
 import { parseArgs } from 'node:util'
 import type { Client, ServiceSpec } from '../lib/index.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, toTell } from './report.js'
+import { measureGoogle } from './scheduler/google.js'
 import { idleTask, Peers, until } from './scheduler/peers.js'
 import { measureTables } from './scheduler/tables.js'
 
@@ -109,6 +111,7 @@ async function measureLoop(): Promise<readonly Row[]> {
 
 const parts = {
   tables: () => measureTables(runs),
+  google: measureGoogle,
   start: measureStart,
   cost: measureCost,
   update: measureUpdate,
@@ -126,7 +129,7 @@ const measure = async (name: keyof typeof parts): Promise<readonly Row[]> => {
 }
 
 const before = machine()
-const rows = [...(await measure('tables')), ...(await measure('start'))]
+const rows = [...(await measure('tables')), ...(await measure('google')), ...(await measure('start'))]
 // `update` mostly waits and `cost` counts processor time, so the two can share the machine.
 rows.push(...(await Promise.all([measure('cost'), measure('update')])).flat(), ...(await measure('loop')))
 print({ machine: before, rows }, format, [

@@ -176,6 +176,7 @@ export type { NamespaceSettings, ResourceDefaults, SettingsChange } from './mode
 export type { Dependency, PreDeploy } from './model/order.js'
 export type { Port, ResolvedPort } from './model/port.js'
 export type { Quota, QuotaUse } from './model/quota.js'
+export type { PlannedMove, Rebalance, RebalancePlan } from './model/rebalance.js'
 export type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './model/rollout-policy.js'
 export type {
   BasicAuth,
@@ -188,6 +189,7 @@ export type {
 } from './model/route-options.js'
 export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskTemplate } from './model/service.js'
 export type { DrainedService, FieldChange, PlannedStep, ServicePlan } from './model/service-plan.js'
+export type { Shortage } from './model/shortage.js'
 export type { SettingGroup } from './model/tenant.js'
 export type { TransferKind, TransferPhase } from './model/transfer.js'
 export type { VolumeBackup } from './model/volume-backup.js'

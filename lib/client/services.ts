@@ -13,6 +13,7 @@ import { blobsOver } from './blobs.js'
 import { type Calls, filterOf, followOptions, waiting } from './calls.js'
 import { converge } from './follow/converge.js'
 import { type ChangeKind, goalAfter, kindOfWrite } from './follow/goals.js'
+import { rebalance } from './rebalance.js'
 import type { PlainCalls } from './workflow.js'
 
 /** Attempts that `services.update` makes when the spec is changed concurrently. */
@@ -137,6 +138,8 @@ export function servicesOver(calls: Calls): PlainCalls['services'] {
           name: 'services.planAll',
         }),
       ),
+    rebalance: (ref, o) => rebalance(calls, ref, o),
+    planRebalance: (ref, o) => call('services.planRebalance', { ref }, o),
     apply: async ({ spec, version }, o) =>
       await (version === 0 ? services.create(spec, o) : services.replace(spec?.name, spec, version, o)),
     converge(ref, o = {}, ...extra) {

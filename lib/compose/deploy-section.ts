@@ -93,6 +93,7 @@ function readPlacement(field: Field, findings: Findings): Placement {
     preferences: listOf((item) => mapOf({ spread: readText })(item, findings).spread, 'a list of `spread: node.labels.NAME`'),
     max_replicas_per_node: readCount,
     'x-skein-strategy': choiceOf('spread', 'binpack'),
+    'x-skein-rebalance': readFlag,
     'x-skein-with': oneOrListOf(readText),
     'x-skein-apart-from': oneOrListOf(readText),
   })(field, findings)
@@ -101,6 +102,7 @@ function readPlacement(field: Field, findings: Findings): Placement {
     spread: given.preferences,
     maxPerNode: given.max_replicas_per_node,
     strategy: given['x-skein-strategy'],
+    rebalance: given['x-skein-rebalance'] || undefined,
     with: given['x-skein-with'],
     apartFrom: given['x-skein-apart-from'],
   })

@@ -1,6 +1,7 @@
 /** Rollouts, rollbacks and plans. */
 
 import * as v from 'valibot'
+import type { RebalancePlan } from '../model/rebalance.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { DrainedService, FieldChange, ServicePlan } from '../model/service-plan.js'
 import type { Call, WaitingCall } from './call.js'
@@ -65,6 +66,17 @@ export interface ServiceRollouts {
    * A namespace's quotas judge the end state, without the services that `removed` names.
    */
   planAll(specs: readonly ServiceSpec[], o?: Call & { readonly removed?: readonly string[] }): Promise<readonly ServicePlan[]>
+  /**
+   * Moves the fewest running tasks that spread the service evenly again, replacements first. Resolves with the planned moves,
+   * with `wait: true` once the rebalance has ended. Tasks with data or ports on their nodes stay. It needs cluster level 5.
+   * @throws ERR_SKEIN_PRECONDITION during a rollout, while tasks start or stop, or if the budget allows no move
+   * @throws ERR_SKEIN_NOT_CONVERGED with `wait`, if a move fails or the deadline passes
+   * @example
+   * const { count } = await cluster.services.rebalance('web', { wait: true })
+   */
+  rebalance(ref: string, o?: WaitingCall): Promise<RebalancePlan>
+  /** Works out what `rebalance` would do. Changes nothing. */
+  planRebalance(ref: string, o?: Call): Promise<RebalancePlan>
   /** Carries out a plan. @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since */
   apply(plan: Pick<ServicePlan, 'spec' | 'version'>, o?: WaitingCall): Promise<Service>
 }
@@ -93,6 +105,23 @@ export const rolloutVerbs = {
     effect: 'write',
     access: 'operators',
     keyRole: 'deployer',
+    level: 5,
+  }),
+  'services.rebalance': verb({
+    params: byRef,
+    result: returns<RebalancePlan>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 5,
+  }),
+  'services.planRebalance': verb({
+    params: byRef,
+    result: returns<RebalancePlan>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'viewer',
     level: 5,
   }),
   /** Releases before 0.5.0 refuse `changes`. */

@@ -4,8 +4,10 @@ import type { ScalingObstacle } from '../model/autoscale.js'
 import type { VersionCounts } from '../model/canary.js'
 import type { RunState } from '../model/job-run.js'
 import type { ResolvedPort } from '../model/port.js'
+import type { Rebalance } from '../model/rebalance.js'
 import type { RolloutPhase } from '../model/rollout.js'
 import type { ServiceSpec } from '../model/service.js'
+import type { Shortage } from '../model/shortage.js'
 import type { Meta } from './objects.js'
 
 export interface Service extends Meta {
@@ -33,6 +35,10 @@ export interface Service extends Meta {
   readonly asleep?: true
   /** Only with `spec.autoscale`. `desired` is the count that it has chosen. */
   readonly scaling?: Scaling
+  /** The latest rebalance. Absent before the first. */
+  readonly rebalance?: Rebalance
+  /** Set while tasks wait that a further node could take. */
+  readonly shortage?: Shortage
   /** Only for a job: its runs. */
   readonly job?: JobStatus
   /** Set while a dependency or the pre-deploy task holds back the current version. `stuck`: no progress is in sight. */

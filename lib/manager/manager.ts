@@ -39,6 +39,7 @@ import { KeyringKeeper } from './keepers/keyring-keeper.js'
 import { type Keeper, Leadership } from './keepers/leadership.js'
 import { LevelKeeper } from './keepers/level-keeper.js'
 import { RootKeeper } from './keepers/root-keeper.js'
+import { ShortageKeeper } from './keepers/shortage-keeper.js'
 import { TransferKeeper } from './keepers/transfer-keeper.js'
 import { VolumeKeeper } from './keepers/volume-keeper.js'
 import { LeaseKeeper } from './leases/lease-keeper.js'
@@ -523,6 +524,7 @@ export class Manager {
       new Autoscaler({ store: this.store, clock, logger, proxies: this.#proxies, usage: this.usage }),
       new KeyExpiry({ store: this.store, clock, logger }),
       new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
+      new ShortageKeeper({ store: this.store, clock, logger, reconciler }),
       new LevelKeeper({ store: this.store, clock, logger, expect: this.#o.expect }),
       new ImageKeeper(this.store, clock, this.#engines),
       this.#blobKeeper,

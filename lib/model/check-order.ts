@@ -21,7 +21,7 @@ export function checkOrder({ dependsOn = [], preDeploy, mode }: ServiceSpec): vo
 export function refuseCycle(spec: ServiceSpec, specOf: (name: string) => ServiceSpec | undefined): void {
   const cycle = dependencyCycle(spec.name, (name) => namesAwaited(name === spec.name ? spec : specOf(name)))
   if (cycle === undefined) return
-  if (spec.placement?.with?.includes(cycle[1] as string)) {
+  if (cycle.length > 2 && spec.placement?.with?.includes(cycle[1] as string)) {
     const words = `the services would wait for each other (${cycle.join(' → ')}); one side is enough to keep two services together`
     throw invalid('placement.with', words, undefined)
   }

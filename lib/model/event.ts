@@ -1,6 +1,7 @@
 /** The record of something that happened in the cluster. Events need level 3 and hold no `undefined`. */
 
 import type { InNamespace } from './namespace.js'
+import type { Shortage } from './shortage.js'
 
 export const eventKinds = [
   'service',
@@ -29,6 +30,8 @@ export interface EventFacts extends InNamespace {
   readonly detail: string
   /** The last output of a failed task. */
   readonly lines?: readonly string[]
+  /** What is missing, for the action `lacks-nodes`. */
+  readonly shortage?: Shortage
 }
 
 export interface StoredEvent extends EventFacts {
@@ -49,6 +52,8 @@ export function groupOf({ kind, action, by }: Pick<StoredEvent, 'kind' | 'action
   if (kind === 'job') return action === 'started' || action === 'succeeded' ? 'runs' : 'missedRuns'
   if (kind === 'volume' && (action === 'copied' || action === 'uncopied')) return action === 'copied' ? 'runs' : 'missedRuns'
   if (kind === 'service' && (action === 'autoscaled' || action === 'limited')) return 'scalings'
+  if (kind === 'service' && (action === 'lacks-nodes' || action === 'has-nodes' || (by === '' && action.startsWith('rebalanc'))))
+    return 'scalings'
   if (kind === 'task') return 'tasks'
   return (kind === 'node' || kind === 'leader') && by === '' ? 'nodes' : 'changes'
 }

@@ -30,13 +30,16 @@ export function resolveDependency(given: string | Dependency): Required<Dependen
 }
 
 export interface Awaiting {
+  readonly name?: string
   readonly dependsOn?: readonly (string | Dependency)[]
   readonly placement?: { readonly with?: readonly string[] }
 }
 
 /** The services that must have tasks first. A task that runs with another service cannot be placed before that service. */
-export function namesAwaited({ dependsOn = [], placement }: Awaiting = {}): readonly string[] {
-  return [...dependsOn.map((each) => resolveDependency(each).service), ...(placement?.with ?? [])]
+export function namesAwaited({ name, dependsOn = [], placement }: Awaiting = {}): readonly string[] {
+  // `checkPlacement` has better words for a service that names itself.
+  const partners = placement?.with?.filter((other) => other !== name) ?? []
+  return [...dependsOn.map((each) => resolveDependency(each).service), ...partners]
 }
 
 /** The names on a cycle from `start` back to `start`, or undefined if there is none. */

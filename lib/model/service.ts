@@ -15,8 +15,10 @@ import type { NetworkRef } from './network.js'
 import type { Dependency, PreDeploy } from './order.js'
 import type { FileAccess, PayloadRef } from './payload.js'
 import type { Port, ResolvedPort, TaskPort } from './port.js'
+import type { RebalanceRecord } from './rebalance.js'
 import type { KeptVersion, Rollout } from './rollout.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './rollout-policy.js'
+import type { Shortage } from './shortage.js'
 import type { SettingGroup } from './tenant.js'
 import type { VolumeBackup } from './volume-backup.js'
 
@@ -119,6 +121,8 @@ export interface Placement {
   readonly with?: readonly string[]
   /** Names of services of the same namespace. No node runs tasks of both this service and one of those. */
   readonly apartFrom?: readonly string[]
+  /** Moves running tasks to even the service out, as after a node has joined or returned. Default false. */
+  readonly rebalance?: boolean
 }
 
 export interface RestartPolicy {
@@ -261,6 +265,9 @@ export interface Service extends InNamespace {
   /** When a run of the job last succeeded. */
   readonly succeededAtMs?: number
   readonly skipped?: SkippedTimes
+  /** Needs level 5, as does the next field. */
+  readonly rebalance?: RebalanceRecord
+  readonly shortage?: Shortage
   /** Set while the spec has `autoscale`. */
   readonly autoscaled?: Autoscaled
 }

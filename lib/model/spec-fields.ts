@@ -571,6 +571,7 @@ const placement = {
   strategy: { level: 5, change: 'version', tenant: true, schema: oneOf(['spread', 'binpack']), default: 'spread' },
   with: { level: 5, change: 'version', tenant: true, schema: listOf(serviceName, 16, 'services') },
   apartFrom: { level: 5, change: 'version', tenant: true, schema: listOf(serviceName, 16, 'services') },
+  rebalance: { level: 5, change: 'keep', tenant: true, schema: flag() },
 } as const satisfies Table<Placement>
 
 const restart = {

@@ -18,6 +18,7 @@ import { planJobRuns } from './jobs/plan-runs.js'
 import { deathsText } from './node-death.js'
 import { earlier, type PlanStep } from './plan.js'
 import { planReaping } from './reaper.js'
+import { planRebalances } from './rebalance/plan-rebalances.js'
 import { planServices } from './replicated.js'
 import type { TrafficOf } from './rollout/canary-verdict.js'
 import { planCopies } from './volumes/plan-copies.js'
@@ -180,6 +181,7 @@ export class Reconciler {
       () => planTransfers(view(), time.now()),
       () => planServices(view(), time.now(), silence, this.#deps.traffic),
       () => (waitMs > 0 ? [] : reporting(placementSteps(view(), time.now()), reports)),
+      () => planRebalances(view(), time.now()),
       () => planReaping(view(), time.now(), silence),
     ]
     let wakeAtMs = waitMs > 0 ? time.now() + waitMs : undefined

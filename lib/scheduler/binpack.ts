@@ -1,25 +1,44 @@
 /**
- * Packs a group by best fit: each task goes to the fullest node that has room for it. A node only gets fuller that way, so it takes
- * all that fit before the next node gets any.
+ * Packs a group by best fit: tasks go to the node that they leave the fullest, and it takes all that fit before the next node gets
+ * any. A node is as full as its emptier resource, so that a task does not use up the memory and strand the processors.
  */
+import type { Resources } from '../model/resources.js'
 import type { NodeTable } from './node-table.js'
 
-/** Fills `table.given` for `count` tasks among `rows`. Without reservations, the node with the most tasks is the fullest. */
-export function pack(table: NodeTable, rows: Int32Array, count: number): void {
-  const { room, given, total, freeCpuNanos, freeMemoryBytes, capacity } = table
-  // Weighing by the cluster's capacity makes processors and memory comparable, and keeps large nodes for large tasks.
-  const [cpuWeight, memoryWeight] = [1 / (capacity.cpuNanos || 1), 1 / (capacity.memoryBytes || 1)]
-  const free = (row: number): number => freeCpuNanos[row]! * cpuWeight + freeMemoryBytes[row]! * memoryWeight
-  const fullestFirst = (a: number, b: number): number =>
-    Number(total[b]! > 0) - Number(total[a]! > 0) || free(a) - free(b) || total[b]! - total[a]! || a - b
-  const open = rows.filter((row) => room[row]! > 0)
-  if (open.length === 0) return
-  // Most groups are small, and need no sort.
-  const best = open.reduce((a, b) => (fullestFirst(a, b) < 0 ? a : b))
-  let left = count
-  for (const row of room[best]! >= count ? [best] : open.sort(fullestFirst)) {
-    given[row] = Math.min(room[row]!, left)
-    left -= given[row]
-    if (left === 0) return
+/** The fuller resource only breaks ties. With equal weights, Google's cluster trace leaves more processors unused. */
+const fullerWeight = 0.01
+
+/**
+ * Returns the function that fills `table.given` for `count` tasks among `rows`. Nodes without tasks come last. Without
+ * reservations, the node with the most tasks is the fullest.
+ */
+export function packer({ cpuNanos, memoryBytes }: Resources) {
+  return (table: NodeTable, rows: Int32Array, count: number): void => {
+    const { room, given, total, freeCpuNanos, freeMemoryBytes, capacity } = table
+    // As parts of the cluster's capacity, processors and memory are comparable, and large nodes are kept for large tasks.
+    const left = (row: number): number => {
+      const tasks = Math.min(count, room[row]!)
+      const cpu = cpuNanos && (freeCpuNanos[row]! - cpuNanos * tasks) / capacity.cpuNanos
+      const memory = memoryBytes && (freeMemoryBytes[row]! - memoryBytes * tasks) / capacity.memoryBytes
+      return Math.max(cpu, memory) + fullerWeight * Math.min(cpu, memory) + (total[row]! > 0 ? 0 : 2)
+    }
+    const scores = new Float64Array(rows.length)
+    const fullestFirst = (a: number, b: number): number => scores[a]! - scores[b]! || total[rows[b]!]! - total[rows[a]!]! || a - b
+    const open: number[] = []
+    let best = -1
+    for (let at = 0; at < rows.length; at++) {
+      if (room[rows[at]!]! <= 0) continue
+      scores[at] = left(rows[at]!)
+      open.push(at)
+      if (best === -1 || fullestFirst(at, best) < 0) best = at
+    }
+    let rest = count
+    // Most groups are small, and need no sort.
+    for (const at of best !== -1 && room[rows[best]!]! >= count ? [best] : open.sort(fullestFirst)) {
+      const row = rows[at]!
+      given[row] = Math.min(room[row]!, rest)
+      rest -= given[row]
+      if (rest === 0) return
+    }
   }
 }

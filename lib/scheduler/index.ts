@@ -6,6 +6,7 @@
  * @module
  */
 export { breaks, type Rule, rulesForStaying } from './affinity.js'
+export { Mover } from './even-out.js'
 export { describeReason, type PlacementReason, type PlacementReport, summaryOf } from './explain.js'
 export { groupKeyOf, isHomeless, maySuit, nodeIsLost, type SpecReader, specReader } from './groups.js'
 export { bindingsOfPath, tiedTo } from './neighbours.js'

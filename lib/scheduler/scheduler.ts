@@ -8,7 +8,7 @@ import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Op } from '../store/command.js'
 import { type Census, sharesOf } from '../store/nouns/task/census.js'
 import type { View } from '../store/view.js'
-import { pack } from './binpack.js'
+import { packer } from './binpack.js'
 import { explain, type PlacementReport } from './explain.js'
 import { FairQueue, priorityOf } from './fair-queue.js'
 import { Filters } from './filters.js'
@@ -141,7 +141,7 @@ export function roomFor(
   return new Filters(table, { key: '', service, specVersion: 0, spec, tasks: new Array<number>(count) }).fillRoom()
 }
 
-function tableFor(view: View, service: string): NodeTable {
+export function tableFor(view: View, service: string): NodeTable {
   const table = new NodeTable(view)
   const specOf = specReader(view)
   for (const node of table.nodes) for (const share of view.sharesOfNode(node.id)) table.count(share, specOf(share))
@@ -164,7 +164,7 @@ function discountIncumbents(table: NodeTable, view: View, { service, spec }: Gro
   }
 }
 
-function countService(table: NodeTable, census: Census): void {
+export function countService(table: NodeTable, census: Census): void {
   table.ofService.fill(0)
   for (const { node, meantToRun } of sharesOf(census)) {
     const row = table.row(node)
@@ -185,7 +185,12 @@ function placeAnywhere(table: NodeTable, group: Group, view: View, nowMs: number
   if (placeable > 0) {
     fillPenalty(table, group, group.homes === undefined ? view.census(group.service).failures : [], nowMs)
     const preferences = readSpread(group.spec.placement.spread).map((attribute) => table.valueColumn(attribute))
-    spread(table, preferences, placeable, group.spec.placement.strategy === 'binpack' ? pack : undefined)
+    spread(
+      table,
+      preferences,
+      placeable,
+      group.spec.placement.strategy === 'binpack' ? packer(group.spec.task.reserve) : undefined,
+    )
   }
   const nodes = placeable > 0 ? handOut(table, group) : []
   const op: Op = { op: 'tasks.assign', tasks: group.tasks.slice(0, nodes.length), nodes }

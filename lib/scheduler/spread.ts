@@ -109,7 +109,7 @@ function fillBranch(
 }
 
 /** Groups rows by attribute value, in ascending order of value. */
-function branchesOf(rows: Int32Array, values: Int32Array): Int32Array[] {
+export function branchesOf(rows: Int32Array, values: Int32Array): Int32Array[] {
   const branches = new Map<number, number[]>()
   for (const row of rows) {
     const branch = branches.get(values[row]!)
@@ -119,7 +119,7 @@ function branchesOf(rows: Int32Array, values: Int32Array): Int32Array[] {
   return [...branches].sort(([a], [b]) => a - b).map(([, branch]) => Int32Array.from(branch))
 }
 
-function sumOver(rows: Int32Array, column: Int32Array): number {
+export function sumOver(rows: Int32Array, column: Int32Array): number {
   let sum = 0
   for (const row of rows) sum += column[row]!
   return sum

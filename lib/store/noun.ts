@@ -1,5 +1,5 @@
 /** How a noun declares its rows: their stored form, their place in a backup, and the tables that hold them. */
-import type { EventKind } from '../model/event.js'
+import type { EventFacts, EventKind } from '../model/event.js'
 import type { Read, Reader } from '../wire/decode.js'
 import type { BackupRule } from './backup-rule.js'
 import type { Form } from './forms.js'
@@ -12,7 +12,7 @@ export interface RowOf<Kind, Key, Item> {
 }
 
 /** Adds an event to the command that is being applied. */
-export type Note = (kind: EventKind, action: string, name: string, detail?: string) => void
+export type Note = (kind: EventKind, action: string, name: string, detail?: string, more?: Pick<EventFacts, 'shortage'>) => void
 
 export interface KindOfRow<Key, Item, IsWatched = boolean> {
   /** Stands for the kind on disk, and orders a snapshot. A new kind takes the next free number. */

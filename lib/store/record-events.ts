@@ -17,7 +17,9 @@ export function recordEvents(draft: Draft, command: StoreCommand): void {
     if (events === undefined) continue
     const now = tables.read(was).record
     const where = inNamespace(((now ?? was.record) as InNamespace | undefined)?.namespace)
-    events(was.record, now, (kind, action, name, detail = '') => add(draft, command, { kind, action, name, detail, ...where }))
+    events(was.record, now, (kind, action, name, detail = '', more = {}) =>
+      add(draft, command, { kind, action, name, detail, ...more, ...where }),
+    )
   }
 }
 
@@ -29,7 +31,7 @@ function forgetEvents({ tables }: Draft, namespace: string): void {
 function add(
   { tables }: Draft,
   { who = '', atMs }: StoreCommand,
-  { kind, action, name, detail, lines, namespace }: EventFacts,
+  { kind, action, name, detail, lines, shortage, namespace }: EventFacts,
 ): void {
   if (namespace !== undefined && tables.namespace(namespace) === undefined) return
   const [id, by] = [tables.events.newest + 1, tables.node(who)?.name ?? who]
@@ -37,6 +39,17 @@ function add(
   tables.write({
     kind: 'event',
     key: String(id),
-    record: { id, atMs, by, kind, action, name, detail: clipped(detail), ...(lines && { lines }), ...inNamespace(namespace) },
+    record: {
+      id,
+      atMs,
+      by,
+      kind,
+      action,
+      name,
+      detail: clipped(detail),
+      ...(lines && { lines }),
+      ...(shortage && { shortage }),
+      ...inNamespace(namespace),
+    },
   })
 }

@@ -244,6 +244,8 @@ function plainCalls(state: FakeState): PlainCalls {
       sendFiles: async (spec) => spec,
       rollback: needsPeers,
       pauseRollout: needsPeers,
+      rebalance: needsPeers,
+      planRebalance: needsPeers,
       promoteRollout: needsPeers,
       abortRollout: needsPeers,
       hold: needsPeers,

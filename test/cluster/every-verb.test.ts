@@ -28,7 +28,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
     /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|(configs|images|certificates|problems)\.list|tasks\.(stats|why))$/,
     [viewer, deployer, admin],
   ],
-  [/^(services|tasks|networks|nodes)\.(get|list|endpoints)$/, [viewer, deployer, admin]],
+  [/^(services|tasks|networks|nodes)\.(get|list|endpoints|planRebalance)$/, [viewer, deployer, admin]],
   [/^namespaces\.check$/, [deployer, admin]],
   [/^usage\.\w+$/, [viewer, deployer, admin]],
   [/^(invite|backup|(tokens|ca|webhook|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],

@@ -58,6 +58,27 @@ t.test('the keys of a container arrive in the spec', async (t) => {
     ['deploy: {mode: global-job, x-skein-schedule: "@daily"}', 'mode', { job: 'global', schedule: { cron: '@daily' } }],
     ['deploy: {replicas: 3, x-skein-min-running: 2}', 'availability', { minRunning: 2 }],
     ['deploy: {rollback_config: {parallelism: 0, order: stop-first}}', 'rollback', { parallelism: 0, order: 'stop-first' }],
+    ['gpus: all', 'task.resources.reserve.generic', { gpu: 'all' }],
+    [
+      'gpus: [{count: 2}]; deploy: {resources: {reservations: {devices: [{capabilities: [gpu], device_ids: ["3"]}]}}}',
+      'task.resources.reserve.generic',
+      { gpu: 2 },
+    ],
+    [
+      'deploy: {resources: {reservations: {devices: [{driver: nvidia, capabilities: [gpu]}]}}}',
+      'task.resources.reserve.generic',
+      { gpu: 'all' },
+    ],
+    [
+      'deploy: {resources: {reservations: {generic_resources: [{discrete_resource_spec: {kind: SSD, value: 3}}]}}}',
+      'task.resources.reserve.generic',
+      { ssd: 3 },
+    ],
+    [
+      'deploy: {placement: {x-skein-strategy: binpack, x-skein-rebalance: true, x-skein-apart-from: other_db}}',
+      'placement',
+      { strategy: 'binpack', rebalance: true, apartFrom: ['other_db'] },
+    ],
     ['devices: [vendor.test/gpu=all]', 'task.container.cdiDevices', ['vendor.test/gpu=all']],
     [
       'tmpfs: ["/a:exec,uid=7,mode=700"]',
@@ -182,4 +203,13 @@ t.test('no value of a key makes the reader throw', async () => {
       (name, given) => web(`${name}: ${JSON.stringify(given)}`).services.length === 1,
     ),
   )
+})
+
+t.test('rules of placement take the names of the file, order its services, and may form no cycle', async (t) => {
+  const text = 'services:\n  web: {image: a, deploy: {placement: {x-skein-with: [cache]}}}\n  cache: {image: b'
+  const ordered = inStartOrder(read(`${text}}`).services)
+  t.match(ordered, [{ name: 's_cache' }, { name: 's_web', placement: { with: ['s_cache'] } }])
+  t.match(read(`${text}, depends_on: [web]}`).findings.problems, [
+    { path: 'services.web.deploy.placement.x-skein-with', why: /cycle: web → cache → web/ },
+  ])
 })

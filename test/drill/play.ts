@@ -147,7 +147,16 @@ export class Year {
 /** A WebSocket that stays open holds each replica for 30 s. To fit more into a year, most changes of the app see brief visits. */
 function holdsSockets(action: Action): boolean {
   if (action.kind === 'deploy') return action.version === 'good'
-  return !['change-secret', 'change-label', 'rename', 'rollback', 'stack-rollback', 'change-files', 'pause'].includes(action.kind)
+  return ![
+    'change-secret',
+    'change-label',
+    'rename',
+    'rollback',
+    'stack-rollback',
+    'change-files',
+    'pause',
+    'rebalance',
+  ].includes(action.kind)
 }
 
 async function playAction(operator: Operator, action: Action, scene: Scene): Promise<FollowUp> {

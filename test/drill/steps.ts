@@ -18,6 +18,9 @@ export function hostAfter(host: HostName = 'h1'): HostName {
   return hostNames[(hostNames.indexOf(host) + 1) % hostNames.length] as HostName
 }
 
+/** The app's replicas during a rebalance. Three hosts are uneven once one of them has taken three more than the usual two. */
+export const crowdedReplicas = 5
+
 /** A `slow` version is good, but takes long to become healthy. A `faulty` one is healthy, fails requests, and comes as a canary. */
 export const versions = ['good', 'crashing', 'never-healthy', 'slow', 'faulty'] as const
 export type Version = (typeof versions)[number]
@@ -40,6 +43,8 @@ export type Change =
   | { readonly kind: 'scale'; readonly replicas: number }
   /** A service beside the shop grows with its visitors, sleeps without them, and is woken. */
   | { readonly kind: 'autoscale' }
+  /** The app grows while only this host takes tasks. It is rebalanced, and shrinks again. */
+  | { readonly kind: 'rebalance'; readonly host: Target }
   /** The host is activated again `seconds` after the drain has ended. */
   | { readonly kind: 'drain'; readonly host: Target; readonly seconds: number }
   /** The data goes to the next host. */
@@ -99,6 +104,7 @@ const changeWords = {
   pause: { seconds },
   scale: { replicas: count },
   autoscale: {},
+  rebalance: { host: targets },
   drain: { host: targets, seconds },
   move: { service: ['db', 'cache'] },
   'restore-copy': {},

@@ -47,6 +47,8 @@ const changes: readonly Card<Change>[] = [
     const thrown = dice.below(6)
     return thrown < 3 ? { kind: 'scale', replicas: 2 + thrown } : { kind: 'autoscale' }
   },
+  (dice) => ({ kind: 'scale', replicas: 2 + dice.below(3) }),
+  (dice) => ({ kind: 'rebalance', host: dice.pick(targets) }),
   (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outage(dice) }),
   (dice) => ({ kind: 'move', service: dice.pick(['db', 'cache']) }),
   () => ({ kind: 'restore-copy' }),

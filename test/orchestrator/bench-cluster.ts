@@ -9,6 +9,7 @@ import {
   type Planner,
   planEnforcement,
   planReaping,
+  planRebalances,
   planServices,
   runPlanner,
   type Silence,
@@ -29,6 +30,9 @@ export interface NodeShape {
   readonly hostname?: string
   readonly os?: string
   readonly arch?: string
+  readonly generic?: Readonly<Record<string, number>>
+  /** The level that the node's release supports. Default: it reports none. */
+  readonly supports?: number
 }
 
 export type ServiceShape = Omit<ServiceSpec, 'task' | 'name'> &
@@ -83,6 +87,8 @@ export class BenchCluster {
       pid: 1,
       resources: { cpuNanos: cpus * 1e9, memoryBytes },
       drivers: [...(rest.drivers ?? ['process'])],
+      ...(rest.generic && { generic: rest.generic }),
+      ...(rest.supports && { software: { version: `0.${rest.supports}.0`, level: rest.supports } }),
     }
     this.apply({ op: 'node.status', id, state: 'ready', message: 'registered', description })
     return id
@@ -160,6 +166,7 @@ export class BenchCluster {
     carryOut(runPlanner(planEnforcement, this.tables, this.nowMs).ops)
     carryOut(runPlanner(this.#services, this.tables, this.nowMs).ops)
     carryOut(planPlacement(this.tables, this.nowMs).ops)
+    carryOut(runPlanner(planRebalances, this.tables, this.nowMs).ops)
     carryOut(runPlanner(this.#reaping, this.tables, this.nowMs).ops)
     return done
   }
@@ -215,7 +222,9 @@ export class BenchCluster {
 
   /** Earliest time a planner wants to look again. */
   wakeAtMs(): number | undefined {
-    const times = [this.#services, this.#reaping].map((planner) => runPlanner(planner, this.tables, this.nowMs).wakeAtMs)
+    const times = [this.#services, planRebalances, this.#reaping].map(
+      (planner) => runPlanner(planner, this.tables, this.nowMs).wakeAtMs,
+    )
     const known = times.filter((time) => time !== undefined)
     return known.length === 0 ? undefined : Math.min(...known)
   }

@@ -26,6 +26,7 @@ import { removeEach } from './remove-each.js'
 import { rollBack } from './rollout.js'
 import { addAutoscaleCommand } from './service-autoscale.js'
 import { createService, runImage } from './service-create.js'
+import { rebalanceServices } from './service-rebalance.js'
 import { addServiceRun } from './service-run.js'
 import { UpdateCommand, updateService } from './service-update.js'
 import { type ChangeKind, type WaitOptions, waitFor } from './service-wait.js'
@@ -71,6 +72,10 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Fla
   add('restart <service...>', 'replace all tasks one by one, start what had given up or run a job now, and wait')
     .option('-d, --detach', 'do not wait')
     .action(act(restart))
+  add('rebalance [service...]', 'move the fewest tasks that spread services evenly again, and wait; default: all services')
+    .option('--plan', 'show the moves, and change nothing')
+    .option('-d, --detach', 'do not wait')
+    .action(act(rebalanceServices))
   add('rollback <service>', 'return to an earlier version, and wait')
     .option('--to <version>', 'a version from skein rollout history (default: the last good one)', count)
     .option('-d, --detach', 'do not wait')

@@ -1,7 +1,7 @@
 /** The flags for packing, affinity and generic resources. */
 import { InvalidArgumentError } from 'commander'
 import { pairOf } from '../flags.js'
-import { asText, list, map, type Setting, value } from './setting.js'
+import { asText, list, map, type Setting, toggle, value } from './setting.js'
 
 export const placementSettings: readonly Setting[] = [
   value('placement-strategy <strategy>', 'placement.strategy', 'binpack fills the fullest node first', {
@@ -11,6 +11,7 @@ export const placementSettings: readonly Setting[] = [
   }),
   list('with <service>', 'placement.with', 'run only on nodes that have a task of this service'),
   list('apart-from <service>', 'placement.apartFrom', 'never share a node with this service'),
+  toggle('rebalance', 'placement.rebalance', 'even the service out after a node has joined or returned'),
   map('generic-resource <kind=count>', 'task.resources.reserve.generic', 'whole resources for each task, as gpu=1 or gpu=all', {
     parse: needOf,
   }),

@@ -16,6 +16,7 @@ import type { KeyValue } from '../../model/kv.js'
 import { defaultNamespace, inNamespace } from '../../model/namespace.js'
 import type { Network as NetworkRecord } from '../../model/network.js'
 import type { Node as NodeRecord } from '../../model/node.js'
+import type { RebalanceRecord } from '../../model/rebalance.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
 import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../model/task.js'
 import { delayText, heldUpdate, isAway, isNodeAway, isSuspended, unreadyTasksOf } from '../../orchestrator/index.js'
@@ -54,6 +55,8 @@ export function presentService(view: View, service: ServiceRecord): Service {
     specVersion: service.specVersion,
     ...(service.spec.task.ready && presentReadiness(view, service, running)),
     ...presentMode(view, service),
+    ...(service.rebalance && presentRebalance(service.rebalance)),
+    ...(service.shortage && { shortage: service.shortage }),
     ...(service.autoscaled && presentScaling(service.autoscaled)),
     ...(service.rollout && presentRollout(view, service, service.rollout)),
     running,
@@ -65,6 +68,10 @@ function presentScaling({ replicas, atMs, reason, obstacle }: Autoscaled): Pick<
     ...(replicas === 0 && { asleep: true }),
     scaling: { changedAt: new Date(atMs), reason, ...(obstacle && { obstacle }) },
   }
+}
+
+function presentRebalance({ atMs: _atMs, moves: _moves, ...rebalance }: RebalanceRecord): Pick<Service, 'rebalance'> {
+  return { rebalance }
 }
 
 function presentReadiness(view: View, { id, spec }: ServiceRecord, running: number): Pick<Service, 'ready' | 'why'> {

@@ -10,6 +10,8 @@ import type { ServiceSpec } from '../../model/service.js'
 import {
   newTry,
   promotionOps,
+  rebalancePlanOf,
+  refuseBusyRebalance,
   refuseDrainOverBudget,
   rehearse,
   rehearseDrain,
@@ -65,6 +67,16 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       const options = { version: view().version, nowMs: store.time.peek(), missing: 'refuse' } as const
       return { items: await inSlices(rehearseDrain(store.rows(), node, options), clock, context) }
     },
+    'services.rebalance': async ({ ref }, context) => {
+      const service = find(ref, context)
+      const plan = rebalancePlanOf(view(), service, store.time.peek())
+      await once(context, async () => {
+        refuseBusyRebalance(view(), service)
+        if (plan.count > 0) await submit([{ op: 'rebalance.begin', id: service.id, isAutomatic: false }], context)
+      })
+      return plan
+    },
+    'services.planRebalance': async ({ ref }, context) => rebalancePlanOf(view(), find(ref, context), store.time.peek()),
     'rollouts.plan': async ({ specs: given, missing, removed = [] }, context) => {
       const specs: ServiceSpec[] = []
       for (const spec of given) {

@@ -117,6 +117,7 @@ export function placeOf(course: Course, whole: Slot): Place {
 
 function isSuccessorWanted(course: Course, incumbent: Task, successor: Task): boolean {
   const { view, freshness } = course
+  if (course.service.rebalance?.moves.some(({ to }) => to === successor.handle)) return true
   if (mustLeave(view, incumbent) && successor.specVersion === versionForMove(course, incumbent)) return true
   return !freshness.isCurrent(incumbent) && freshness.isCurrent(successor) && (!isHeld(course) || isServing(successor))
 }

@@ -17,7 +17,7 @@ export interface Failure {
 }
 
 /** A task fails if it reports nothing for this long before its start. A pull reports its progress, and has its own deadline. */
-const silentPreparingMs = 10 * 60_000
+export const silentPreparingMs = 10 * 60_000
 
 /**
  * A task of the rollout that has ended by its own fault. The plan that reports the task also marks it as replaced, so every

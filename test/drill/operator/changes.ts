@@ -7,7 +7,7 @@ import { runningOn } from '../judge/containers.js'
 import { findDifference, findStranger } from '../judge/truth.js'
 import type { Output } from '../site/boot.js'
 import type { Host } from '../site/host.js'
-import type { Change, Target } from '../steps.js'
+import { type Change, crowdedReplicas, type Target } from '../steps.js'
 import { BrokenPromise } from '../story.js'
 import { autoscale } from './autoscale.js'
 import { saveCluster, saveDatabase } from './backups.js'
@@ -64,6 +64,8 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
     }
     case 'autoscale':
       return autoscale(operator, scene)
+    case 'rebalance':
+      return rebalance(operator, scene.hostOf(change.host), scene)
     case 'drain':
       return drain(operator, scene.hostOf(change.host), change.seconds, scene)
     case 'move':
@@ -206,6 +208,24 @@ async function pause(operator: Operator, seconds: number, scene: Scene): Promise
     throw new BrokenPromise('truth', `the pause exited 0, but the rollout is ${rollout.phase}`)
   if (output.code === 0) output = await operator.skein(['rollout', 'resume', service])
   return conclude(operator, next, output, scene)
+}
+
+async function rebalance(operator: Operator, crowded: Host, scene: Scene): Promise<FollowUp> {
+  const { shop, site } = operator
+  const service = `shop_${shop.names.app}`
+  const scale = (replicas: number, ...flags: string[]) => operator.skein(['service', 'scale', `${service}=${replicas}`, ...flags])
+  const others = site.hosts.filter((host) => host !== crowded)
+  for (const { name } of others) expectSuccess(await operator.skein(['node', 'pause', name]), scene)
+  await scale(crowdedReplicas, '--detach')
+  for (const { name } of others) await operator.insist(['node', 'activate', name])
+  expectSuccess(await scale(crowdedReplicas), scene)
+  const output = await operator.skein(['service', 'rebalance', service])
+  expectSuccess(output, scene)
+  const running = (await runningOn(site.hosts)).filter((each) => each.service === shop.names.app)
+  const counts = site.hosts.map((host) => running.filter((each) => each.host === host).length)
+  if (!scene.isTroubled && Math.max(...counts) - Math.min(...counts) > 1)
+    throw new BrokenPromise('truth', `the rebalance exited 0, but the hosts run ${counts.join(', ')} replicas: ${output.stdout}`)
+  return conclude(operator, shop, await scale(shop.replicas), scene)
 }
 
 async function drain(operator: Operator, host: Host, seconds: number, scene: Scene): Promise<FollowUp> {

@@ -10,6 +10,7 @@ import { judgeCommand } from './judge-truth.js'
 import { moveData, restoreCopy } from './moves.js'
 import type { Operator } from './operator.js'
 import { type Server, tagOf } from './programs.js'
+import { rebalance } from './rebalance.js'
 import { type Files, otherName, stackOf, type Wanted } from './shop.js'
 import { hostTenant } from './tenant.js'
 
@@ -36,6 +37,8 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await scale(operator, action.replicas)
     case 'autoscale':
       return await autoscale(operator)
+    case 'rebalance':
+      return await rebalance(operator, action.host, (replicas) => scale(operator, replicas))
     case 'rollback':
       return await rollBack(operator)
     // The pretended engines have no files, so only the two deploys and the rollback are played.

@@ -1,13 +1,16 @@
 /** The events of a service, its rollouts and its runs. Pure. */
 
+import { tasksText } from '../../../model/rebalance.js'
 import type { Rollout } from '../../../model/rollout.js'
 import { givenReplicas, type Service, type ServiceSpec } from '../../../model/service.js'
+import { shortageText } from '../../../model/shortage.js'
 import { changedKeys } from '../../changed-keys.js'
 import type { Note } from '../../noun.js'
 
 export function describeService(was: Service | undefined, now: Service | undefined, note: Note): void {
   if (was === undefined || now === undefined) {
     if (now !== undefined) note('service', 'created', now.spec.name)
+    if (was?.shortage !== undefined) note('service', 'has-nodes', was.spec.name)
     if (was !== undefined) note('service', 'removed', was.spec.name)
     return
   }
@@ -25,6 +28,7 @@ export function describeService(was: Service | undefined, now: Service | undefin
   else if (now.specVersion !== was.specVersion && now.restartedVersion === now.specVersion && !isScheduledRun)
     note('service', 'restarted', name)
   describeRuns(was, now, note)
+  describePlacement(was, now, note)
   const { rollout } = now
   if (rollout !== undefined && (rollout.phase !== was.rollout?.phase || rollout.specVersion !== was.rollout.specVersion))
     note('rollout', rollout.phase, name, rolloutDetail(rollout))
@@ -36,6 +40,18 @@ export function describeService(was: Service | undefined, now: Service | undefin
 
 function replicasOf({ autoscaled, spec }: Service): number | undefined {
   return autoscaled?.replicas ?? givenReplicas(spec)
+}
+
+function describePlacement(was: Service, { spec: { name }, rebalance, shortage }: Service, note: Note): void {
+  if (shortage !== was.shortage) {
+    if (shortage === undefined) note('service', 'has-nodes', name)
+    else note('service', 'lacks-nodes', name, shortageText(shortage), { shortage })
+  }
+  if (rebalance === undefined || rebalance.state === was.rebalance?.state) return
+  const moved = `${tasksText(rebalance.moved)} moved`
+  if (rebalance.state === 'moving') note('service', 'rebalancing', name)
+  else if (rebalance.state === 'done') note('service', 'rebalanced', name, moved)
+  else note('service', 'rebalance-stopped', name, `${moved}; ${rebalance.reason}`)
 }
 
 function describeRuns(was: Service, { spec: { name }, runs = [], skipped }: Service, note: Note): void {

@@ -50,7 +50,10 @@ export const services = noun({
 })
 
 /** A backup holds no tasks, so a one-off job or the last scheduled run would run again. */
-function saveService(service: Service, { needed }: Saving): Service | undefined {
+function saveService(
+  { rebalance: _rebalance, shortage: _shortage, ...service }: Service,
+  { needed }: Saving,
+): Service | undefined {
   const { id, spec, runs, kept = [] } = service
   if (isOneOff(spec)) return undefined
   needed.add(id)

@@ -1,0 +1,51 @@
+/** A rebalance moves running tasks until their service is spread evenly again. It needs level 5. */
+import type { UpdateOrder } from './rollout-policy.js'
+
+/** What a rebalance would do, if every task starts and the cluster stays as it is. */
+export interface RebalancePlan {
+  /** The service's name. */
+  readonly name: string
+  /** The number of tasks that move. */
+  readonly count: number
+  /** The first 1,000 moves, in the order in which they begin. */
+  readonly moves: readonly PlannedMove[]
+  /** With 'start-first', each task runs until its replacement does. */
+  readonly order: UpdateOrder
+  /** Why nothing moves. Absent if the service is as even as the nodes allow. */
+  readonly why?: string
+}
+
+export interface PlannedMove {
+  /** `web.1` */
+  readonly task: string
+  /** The name of the node that the task leaves. */
+  readonly from: string
+  /** The name of the node on which its replacement starts. */
+  readonly to: string
+}
+
+/** The latest rebalance of a service. */
+export interface Rebalance {
+  /** `stopped`: it ended before the service was even. */
+  readonly state: 'moving' | 'done' | 'stopped'
+  /** The tasks that have moved so far. */
+  readonly moved: number
+  /** True if `placement.rebalance` started it. */
+  readonly isAutomatic: boolean
+  /** Why it stopped. */
+  readonly reason?: string
+}
+
+export interface RebalanceRecord extends Rebalance {
+  /** The leader's time of the last step. */
+  readonly atMs: number
+  /** The moves under way, as the handles of a task and of its successor. */
+  readonly moves: readonly { readonly from: number; readonly to: number }[]
+}
+
+/** The `why` of a plan while the service is being rebalanced. */
+export const underWay = 'a rebalance is under way'
+
+export function tasksText(count: number): string {
+  return count === 1 ? '1 task' : `${count} tasks`
+}

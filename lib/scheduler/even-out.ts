@@ -1,0 +1,150 @@
+/**
+ * Finds the fewest moves that spread a service evenly. The movable tasks are taken off their nodes and poured back by water-filling.
+ * Where that leaves a choice, the nodes that have the most tasks now keep one more. Pure.
+ */
+import { readSpread } from '../model/constraints.js'
+import type { ResolvedServiceSpec, Service } from '../model/service.js'
+import type { Task } from '../model/task.js'
+import { sharesOf, steadyTaskOf } from '../store/nouns/task/census.js'
+import type { View } from '../store/view.js'
+import { nodesOfFollowers } from './affinity.js'
+import { Filters } from './filters.js'
+import { groupKeyOf } from './groups.js'
+import { type NodeTable, status } from './node-table.js'
+import { fillPenalty } from './rank.js'
+import { countService, tableFor } from './scheduler.js'
+import { branchesOf, sumOver, waterFill } from './spread.js'
+
+export interface Move {
+  readonly task: Task
+  /** The id of the node that takes the task. */
+  readonly node: string
+}
+
+export interface MoveOptions {
+  /** The most moves to list. Their room is taken, so that later services cannot plan with it. */
+  readonly most: number
+  /** Ids of nodes that get no task. */
+  readonly closed?: ReadonlySet<string>
+}
+
+/** Serves the services of one pass. */
+export class Mover {
+  readonly #view: View
+  readonly #nowMs: number
+  #table: NodeTable | undefined
+
+  constructor(view: View, nowMs: number) {
+    this.#view = view
+    this.#nowMs = nowMs
+  }
+
+  /** `count` includes the moves that are not listed. The most crowded nodes give first, and the emptiest take first. */
+  movesFor(service: Service, spec: ResolvedServiceSpec, { most, closed }: MoveOptions): { count: number; moves: Move[] } {
+    const view = this.#view
+    const { id, specVersion } = service
+    const census = view.census(id)
+    this.#table ??= tableFor(view, id)
+    const table = this.#table
+    countService(table, census)
+    const tasks = new Array<number>(census.steadyCount)
+    const group = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks }
+    new Filters(table, group).fillRoom()
+    fillPenalty(table, group, census.failures, this.#nowMs)
+    for (const row of table.rows) if (table.penalty[row]! > 0 || closed?.has(table.nodes[row]!.id)) table.room[row] = 0
+    const movable = new Int32Array(table.rows.length)
+    for (const { node, steady } of sharesOf(census)) {
+      const row = table.row(node)
+      if (row !== undefined && table.status[row] === status.open) movable[row]! += steady.size
+    }
+    // Taking a node's last task away would force the service's followers to move too.
+    for (const node of nodesOfFollowers(view, spec)) {
+      const row = table.row(node)
+      if (row !== undefined && movable[row]! > 0) movable[row]!--
+    }
+    const preferences = readSpread(spec.placement.spread).map((attribute) => table.valueColumn(attribute))
+    if (preferences.length === 0 && isEven(table, movable)) return { count: 0, moves: [] }
+    const layout = { table, movable, isPacked: spec.placement.strategy === 'binpack', target: new Int32Array(movable.length) }
+    pour(layout, table.rows, preferences, sumOver(table.rows, movable))
+    const [givers, takers] = [unitsOf(layout, -1), unitsOf(layout, 1)]
+    const leaving = new Map<number, Task[]>()
+    const moves = takers.slice(0, most).map((to, at): Move => {
+      const from = givers[at]!
+      const left = leaving.get(from) ?? this.#steadyOn(id, table.nodes[from]!.id)
+      leaving.set(from, left)
+      table.give(to, spec, 1)
+      return { task: left.pop() as Task, node: table.nodes[to]!.id }
+    })
+    return { count: takers.length, moves }
+  }
+
+  /** By slot. */
+  #steadyOn(service: string, node: string): Task[] {
+    const view = this.#view
+    const slots = [...view.census(service).cohorts.values()].flatMap(({ shares }) => [...(shares.get(node)?.steady ?? [])])
+    return slots.sort((a, b) => a - b).flatMap((slot) => steadyTaskOf([...view.tasksOfSlot(service, slot)]) ?? [])
+  }
+}
+
+interface Layout {
+  /** `ofService` has the service's tasks, and `room` how many more each node may take. */
+  readonly table: NodeTable
+  readonly movable: Int32Array
+  readonly isPacked: boolean
+  /** The result: how many of the movable tasks each node should have. */
+  readonly target: Int32Array
+}
+
+/** The usual case, which needs no sort. */
+function isEven({ rows, ofService, room }: NodeTable, movable: Int32Array): boolean {
+  let [fullest, emptiest] = [0, Number.POSITIVE_INFINITY]
+  for (const row of rows) {
+    if (movable[row]! > 0) fullest = Math.max(fullest, ofService[row]!)
+    if (room[row]! > 0) emptiest = Math.min(emptiest, ofService[row]!)
+  }
+  return fullest - emptiest < 2
+}
+
+function pour(layout: Layout, rows: Int32Array, [values, ...deeper]: readonly Int32Array[], count: number): void {
+  const { table, movable, target } = layout
+  const parts = (values === undefined ? Array.from(rows, (row) => Int32Array.of(row)) : branchesOf(rows, values))
+    .map((part) => ({
+      part,
+      present: sumOver(part, table.ofService),
+      own: sumOver(part, movable),
+      total: sumOver(part, table.total),
+    }))
+    .sort((a, b) => b.present - a.present || a.total - b.total)
+  const room = Int32Array.from(parts, ({ part, own }) => Math.min(count, own + sumOver(part, table.room)))
+  const level = Int32Array.from(parts, ({ present, own }) => present - own)
+  // With the level as tie-breaker, the order of the parts decides at the water line.
+  const given =
+    values === undefined && layout.isPacked ? keepPacked(parts, room, count) : waterFill({ level, room, tie: level }, count)
+  for (const [at, { part }] of parts.entries()) {
+    if (values === undefined) target[part[0]!] = given[at]!
+    else pour(layout, part, deeper, given[at]!)
+  }
+}
+
+/** Packed tasks move only between the values of a spread preference. The nodes with the most tasks keep theirs, and take more. */
+function keepPacked(nodes: readonly { readonly own: number }[], room: Int32Array, count: number): Int32Array {
+  const given = new Int32Array(nodes.length)
+  let left = count
+  for (const bounds of [nodes.map(({ own }) => own), room]) {
+    for (const [at, bound] of bounds.entries()) {
+      const more = Math.min(left, bound - given[at]!)
+      given[at]! += more
+      left -= more
+    }
+  }
+  return given
+}
+
+/** A row for each task that a node takes (1) or gives (-1). The tasks that matter most come first. */
+function unitsOf({ table, movable, target }: Layout, sign: 1 | -1): readonly number[] {
+  const units: { readonly row: number; readonly rank: number }[] = []
+  for (const row of table.rows)
+    for (let nth = 0; nth < sign * (target[row]! - movable[row]!); nth++)
+      units.push({ row, rank: sign * table.ofService[row]! + nth })
+  return units.sort((a, b) => a.rank - b.rank).map(({ row }) => row)
+}

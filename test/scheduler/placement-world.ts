@@ -1,0 +1,67 @@
+import { releaseLevel } from '../../lib/base/version.js'
+import type { Task } from '../../lib/model/task.js'
+import { planPlacement, summaryOf } from '../../lib/scheduler/index.js'
+import { decide } from '../../lib/store/nouns/service/decide.js'
+import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../orchestrator/bench-cluster.js'
+
+/** Tables at this release's level, in which services are written as the leader writes them. */
+export class PlacementWorld extends BenchCluster {
+  constructor(...nodes: readonly (string | readonly [string, NodeShape])[]) {
+    super({ level: releaseLevel })
+    for (const each of nodes) this.join(...((typeof each === 'string' ? [each] : each) as [string]))
+  }
+
+  join(name: string, shape: NodeShape = {}): string {
+    return this.node(name, { supports: releaseLevel, ...shape })
+  }
+
+  /** Creates or updates a service, and lets a minute pass unless `waits` is false. */
+  put(name: string, shape: ServiceShape = {}, { waits = true } = {}): string {
+    const [id, spec] = [idOf(name), specOf(name, shape)]
+    this.apply(...decide(this.tables, [{ op: this.tables.service(id) ? 'service.update' : 'service.create', id, spec }]))
+    if (waits) this.pause(60_000)
+    return id
+  }
+
+  /** Lets exactly this time pass. */
+  pause(ms: number): void {
+    const endMs = this.nowMs + ms
+    this.settleWithin(ms)
+    this.nowMs = endMs
+    this.settle()
+  }
+
+  nodeOf({ node = '' }: Task): string {
+    return this.tables.node(node)?.name ?? ''
+  }
+
+  /** The nodes of the running tasks, sorted: `a a b`. */
+  where(name: string): string {
+    return this.running(idOf(name))
+      .map((task) => this.nodeOf(task))
+      .sort()
+      .join(' ')
+  }
+
+  why(name: string): string {
+    const reports = [...planPlacement(this.tables, this.nowMs).explanations.values()]
+    const report = reports.find(({ group }) => group.startsWith(idOf(name)))
+    return report === undefined ? '' : summaryOf(report)
+  }
+
+  events(form: RegExp): readonly string[] {
+    const found = [...this.tables.events.values()].filter(({ action }) => form.test(action))
+    return found.map(({ name, action, detail }) => `${name} ${action}${detail && `: ${detail}`}`)
+  }
+}
+
+export function idOf(name: string): string {
+  return name.padEnd(12, '0')
+}
+
+export function reserving(
+  reserve: NonNullable<NonNullable<NonNullable<ServiceShape['task']>['resources']>['reserve']>,
+  word = 'v1',
+) {
+  return { task: { command: [word], resources: { reserve } } }
+}
