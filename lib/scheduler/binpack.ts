@@ -5,8 +5,10 @@
 import type { Resources } from '../model/resources.js'
 import type { NodeTable } from './node-table.js'
 
-/** The fuller resource only breaks ties. With equal weights, Google's cluster trace leaves more processors unused. */
-const fullerWeight = 0.01
+/** Favours a node whose two resources run out together. Without it, Google's cluster trace strands more processors. */
+const balanceWeight = 1 / 3
+/** A resource is ignored if a task takes this many times more of the other. With a larger value, a token reservation decides. */
+const lopsided = 12
 
 /**
  * Returns the function that fills `table.given` for `count` tasks among `rows`. Nodes without tasks come last. Without
@@ -16,11 +18,12 @@ export function packer({ cpuNanos, memoryBytes }: Resources) {
   return (table: NodeTable, rows: Int32Array, count: number): void => {
     const { room, given, total, freeCpuNanos, freeMemoryBytes, capacity } = table
     // As parts of the cluster's capacity, processors and memory are comparable, and large nodes are kept for large tasks.
+    const [cpuPart, memoryPart] = [cpuNanos / (capacity.cpuNanos || 1), memoryBytes / (capacity.memoryBytes || 1)]
     const left = (row: number): number => {
       const tasks = Math.min(count, room[row]!)
-      const cpu = cpuNanos && (freeCpuNanos[row]! - cpuNanos * tasks) / capacity.cpuNanos
-      const memory = memoryBytes && (freeMemoryBytes[row]! - memoryBytes * tasks) / capacity.memoryBytes
-      return Math.max(cpu, memory) + fullerWeight * Math.min(cpu, memory) + (total[row]! > 0 ? 0 : 2)
+      const cpu = cpuPart * lopsided <= memoryPart ? 0 : (freeCpuNanos[row]! - cpuNanos * tasks) / capacity.cpuNanos
+      const memory = memoryPart * lopsided <= cpuPart ? 0 : (freeMemoryBytes[row]! - memoryBytes * tasks) / capacity.memoryBytes
+      return Math.max(cpu, memory) - balanceWeight * Math.min(cpu, memory) + (total[row]! > 0 ? 0 : 2)
     }
     const scores = new Float64Array(rows.length)
     const fullestFirst = (a: number, b: number): number => scores[a]! - scores[b]! || total[rows[b]!]! - total[rows[a]!]! || a - b

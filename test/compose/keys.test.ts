@@ -16,7 +16,8 @@ const classes = new Map(
 )
 
 const named = /^(?:services|networks|volumes|secrets|configs|services\.(?:depends_on|networks|ulimits))$/
-const listed = /^(?:include|services\.(?:env_file|devices|ports|secrets|configs|volumes)|.*\.preferences|.*\.ipam\.config)$/
+const listed =
+  /^(?:include|services\.(?:env_file|devices|gpus|ports|secrets|configs|volumes)|.*\.preferences|.*\.reservations\.(?:devices|generic_resources)|.*\.ipam\.config)$/
 
 /** A stack file in which the key has a value. */
 function fileWith([key = '', ...rest]: readonly string[], parent = ''): object {
