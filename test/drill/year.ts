@@ -44,11 +44,10 @@ const changes: readonly Card<Change>[] = [
   (dice) => ({ kind: dice.isOdd ? 'change-files' : 'stack-rollback' }),
   (dice) => ({ kind: 'pause', seconds: 1 + dice.below(10) }),
   (dice) => {
-    const thrown = dice.below(6)
-    return thrown < 3 ? { kind: 'scale', replicas: 2 + thrown } : { kind: 'autoscale' }
+    const thrown = dice.below(12)
+    if (thrown % 6 < 3) return { kind: 'scale', replicas: 2 + (thrown % 6) }
+    return thrown < 6 ? { kind: 'autoscale' } : { kind: 'rebalance', host: targets[thrown % 3] ?? 'h1' }
   },
-  (dice) => ({ kind: 'scale', replicas: 2 + dice.below(3) }),
-  (dice) => ({ kind: 'rebalance', host: dice.pick(targets) }),
   (dice) => ({ kind: 'drain', host: dice.pick(targets), seconds: outage(dice) }),
   (dice) => ({ kind: 'move', service: dice.pick(['db', 'cache']) }),
   () => ({ kind: 'restore-copy' }),
