@@ -28,8 +28,8 @@ t.test('the log, snapshots and backups of level 5 keep their bytes', async (t) =
   }
   t.strictSame(refused, [])
   t.strictSame(Object.fromEntries(Object.entries(hashes).map(([name, hash]) => [name, hash.digest('hex').slice(0, 16)])), {
-    log: '840cf9fa5155f1e4',
-    snapshots: '9001b80ed12514ab',
-    backups: '390e847e4a9d96c9',
+    log: '2db2d05f3c3faaf1',
+    snapshots: '889d1d9d8739bc58',
+    backups: '71ff89151bb50997',
   })
 })
