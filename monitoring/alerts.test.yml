@@ -161,7 +161,8 @@ tests:
         alertname: SkeinCertificateEnding
         exp_alerts:
           - exp_labels: { severity: critical, host: old.test }
-            exp_annotations: { summary: "The certificate of old.test ends within two days, or has ended. See `skein certificate ls`." }
+            exp_annotations:
+              { summary: "The certificate of old.test ends within two days, or has ended. See `skein certificate ls`." }
       - eval_time: 20m
         alertname: SkeinCertificateProblem
         exp_alerts:
