@@ -69,6 +69,11 @@ export class ProblemDesk {
     return this.#look(`${this.isLed} ${this.webhookFailure}`)
   }
 
+  /** The ids of all problems of the last look, including those within their grace time. */
+  seenIds(): Iterable<string> {
+    return this.#seen.sinceMs.keys()
+  }
+
   list(audience: Audience): ProblemList {
     const problems = this.look()
     const all = listFor(problems, audience)

@@ -13,8 +13,8 @@ import { slotsForEach } from './slot-troubles.js'
 
 /** A rollout may lack room for a moment, while a stopped task ends. */
 const stuckMs = 10_000
-/** A dependency counts as stuck while its new task has no node yet. */
-const gateMs = 3_000
+/** An ordinary wait for a dependency is over by then. A dependency also counts as stuck while its new task has no node yet. */
+const gateMs = 5_000
 
 /** @param nodes The problems of nodes, by node id. */
 export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): Generator<Found> {
@@ -50,18 +50,24 @@ function ofRollout(
   const [common, subject, { rollout }] = [about(service, 'rollout'), qualifiedName(service, name), service]
   const look = (task: string | undefined): string =>
     task === undefined ? `see skein service ps ${name}` : `read the output with skein task logs ${task}`
-  if (gate !== undefined && gate.state !== 'waiting') {
+  const isOut = running === 0 && service.spec.mode?.job === undefined
+  if (gate !== undefined && (gate.state !== 'waiting' || isOut)) {
+    const isWaiting = gate.state === 'waiting'
     const ahead = (service.spec.dependsOn ?? []).flatMap((each) => {
       const other = view.serviceByName(resolveDependency(each).service, service.namespace)
       return other !== undefined && why.split(/[ ,:]+/).includes(other.spec.name) ? other.id : []
     })
     return {
       ...common,
-      ...(running === 0 && service.spec.mode?.job === undefined && { severity: 'critical' }),
-      title: `${running === 0 ? subject : `The new version of ${subject}`} cannot start`,
+      ...(isOut && !isWaiting && { severity: 'critical' }),
+      title: `${running === 0 ? subject : `The new version of ${subject}`} ${isWaiting ? 'waits to start' : 'cannot start'}`,
       detail: why,
-      remedy: `${look(gate.failedTask)}; mend the cause, and deploy again`,
-      graceMs: gate.state === 'stuck' ? gateMs : 0,
+      remedy: isWaiting
+        ? 'skein service ls shows what it waits for'
+        : `${look(gate.failedTask)}; mend the cause, and deploy again`,
+      // A restored service is older than its cluster.
+      sinceMs: isOut ? Math.max(service.updatedAtMs, view.cluster?.createdAtMs ?? 0) : undefined,
+      graceMs: gate.state === 'failed' ? 0 : gateMs,
       causes: ahead.flatMap((id) => [tasksProblemId(id), `job/${id}`, `rollout/${id}`]),
     }
   }

@@ -73,8 +73,11 @@ export class Reporter {
     if (this.#leading?.term !== term) this.#leading = { term, announcer: this.#announcer(this.#storeBook(term)) }
     const all = desk.look().filter(({ id }) => id !== 'webhook')
     const listed = listFor(all, everything)
-    const present = [...listed, ...all.filter(({ isOnlyCause }) => !isOnlyCause)]
-    this.#leading.announcer.step(listed, new Set(present.map(({ id }) => id)))
+    // A new leader counts grace times from its own first look. A problem that it does not list yet has not ended.
+    const present = new Set(desk.seenIds())
+    for (const { id, isOnlyCause } of all) if (isOnlyCause) present.delete(id)
+    for (const { id } of listed) present.add(id)
+    this.#leading.announcer.step(listed, present)
   }
 
   /** Resolves with the reason of a failure. */
