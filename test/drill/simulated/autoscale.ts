@@ -28,7 +28,7 @@ export async function autoscale(operator: Operator): Promise<void> {
       world.kiosk = { perSecond, visitedAtMs: perSecond + world.kiosk.perSecond > 0 ? world.time.nowMs : world.kiosk.visitedAtMs }
       if (count() === wanted) return undefined
       if (perSecond > 0)
-        await Promise.all(world.hosts.map(({ peer }) => (peer?.isServing ? attempt(peer.wake(spec.name)) : undefined)))
+        await Promise.all(world.hosts.flatMap(({ peer }) => (peer?.isServing ? [attempt(peer.wake(spec.name))] : [])))
       else if (
         count() < 3 &&
         operator.weather === 'calm' &&

@@ -82,12 +82,7 @@ export function skeinScaler(): Scaler {
       whySleepless: undefined,
       overQuota: () => undefined,
     }
-    const decision = decideCount(
-      service,
-      { requestsPerSecond: rate(measuredAtMs - 2 * reportMs, measuredAtMs) },
-      history,
-      nowMs,
-    )
+    const decision = decideCount(service, { requestsPerSecond: rate(measuredAtMs - 2 * reportMs, measuredAtMs) }, history, nowMs)
     history = decision.history
     if (decision.replicas > replicas) grewAtMs = nowMs
     return decision.replicas
