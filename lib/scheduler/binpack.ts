@@ -7,8 +7,11 @@ import type { NodeTable } from './node-table.js'
 
 /** Favours a node whose two resources run out together. Without it, Google's cluster trace strands more processors. */
 const balanceWeight = 1 / 3
-/** A resource is ignored if a task takes this many times more of the other. With a larger value, a token reservation decides. */
-const lopsided = 12
+/**
+ * A resource is ignored if a task takes this many times more of the other. A larger value lets a token reservation decide, and
+ * a smaller one strands processors in Google's trace.
+ */
+const lopsided = 64
 
 /**
  * Returns the function that fills `table.given` for `count` tasks among `rows`. Nodes without tasks come last. Without
