@@ -59,7 +59,7 @@ export function surveyOf(course: Course): { readonly resting: Resting; readonly 
 /** True if no task is to be exchanged. No budget then depends on the new slots, and they only wait for their nodes. */
 function isCalm({ view, service, freshness }: Course, census: Census): boolean {
   const { newByVersion } = census
-  if (newByVersion.size !== 1 || !newByVersion.has(service.specVersion)) return false
+  if (newByVersion.size !== 1 || !newByVersion.has(service.specVersion) || service.rebalance?.state === 'moving') return false
   if (levelOf(view.cluster) < 3 || (service.rollout !== undefined && !hasEnded(service.rollout))) return false
   for (const share of sharesOf(census))
     if (share.meantToRun > 0 && (nodeIsLost(view, share) || mustLeave(view, share) || !freshness.isCurrent(share))) return false
