@@ -1,6 +1,8 @@
 // A real cluster for the dashboard's picture: services under load, a canary, a service that sleeps, and two problems.
+import { get } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createPeer } from '../dist/lib/index.js'
+import { freePorts } from '../dist/test/cluster/support.js'
 import { openPage } from '../dist/test/support/browser.js'
 
 const server = `console.log('listening')
@@ -17,7 +19,7 @@ export async function dashboardScene(browser, path, look) {
   }
 }
 
-export async function startScene() {
+async function startScene() {
   const peers = []
   const stopping = new AbortController()
   const stop = () => {
@@ -25,19 +27,21 @@ export async function startScene() {
     return Promise.all(peers.map((peer) => peer.stop()))
   }
   try {
+    const [port] = await freePorts(1)
     for (const name of ['m1', 'm2', 'm3']) {
       const join = await peers[0]?.invite('manager')
-      peers.push(await createPeer({ name, join, dashboard: {}, publishAddress: '127.0.0.1', httpPort: 0, httpsPort: 0 }))
+      const httpPort = name === 'm1' ? port : 0
+      peers.push(await createPeer({ name, join, dashboard: {}, publishAddress: '127.0.0.1', httpPort, httpsPort: 0 }))
     }
     const [{ services }] = peers
-    const serving = { task: { command: ['node', '-e', server] }, ports: [{ published: 0 }], update: { monitorMs: 100 } }
+    const serving = (host) => ({ task: { command: ['node', '-e', server] }, routes: [{ host }], update: { monitorMs: 100 } })
     const create = (name, spec) => services.create({ name, ...spec })
     await create('render', { task: { command: ['sleep', '600'] }, placement: { constraints: ['node.labels.gpu == yes'] } })
     await create('mailer', { task: { command: ['sh', '-c', 'echo SMTP_URL is not set >&2; exit 1'] }, restart: { when: 'none' } })
-    await create('docs', { ...serving, autoscale: { min: 0, max: 2, downAfterMs: 1_000 } })
+    await create('docs', { ...serving('docs.example.com'), autoscale: { min: 0, max: 2, downAfterMs: 1_000 } })
     const loaded = [
-      await create('web', { ...serving, autoscale: { min: 4, max: 10, requestsPerSecond: 50 } }),
-      await create('api', { ...serving, mode: { replicas: 3 } }),
+      await create('web', { ...serving('web.example.com'), autoscale: { min: 4, max: 10, requestsPerSecond: 50 } }),
+      await create('api', { ...serving('api.example.com'), mode: { replicas: 3 } }),
     ]
     await services.wait(loaded)
     await services.update('api', (spec) => ({
@@ -45,7 +49,7 @@ export async function startScene() {
       task: { ...spec.task, env: { RELEASE: '2' } },
       update: { ...spec.update, canary: { replicas: 1, promote: 'manual' } },
     }))
-    for (const [at, { id }] of loaded.entries()) void load((await services.addresses(id))[0], 20 + 60 * at, stopping.signal)
+    for (const [at, { name }] of loaded.entries()) void load(port, `${name}.example.com`, 20 + 60 * at, stopping.signal)
     // The figures need some seconds of load.
     await sleep(12_000)
     return { peers, stop }
@@ -55,9 +59,9 @@ export async function startScene() {
   }
 }
 
-async function load(url, pauseMs, signal) {
+async function load(port, host, pauseMs, signal) {
   while (!signal.aborted) {
-    void fetch(url).catch(() => undefined)
+    get({ host: '127.0.0.1', port, headers: { host } }, (response) => response.resume()).on('error', () => undefined)
     await sleep(pauseMs)
   }
 }
