@@ -56,7 +56,7 @@ export async function runTasks(entry: string, tasks: number, workers: number): P
       workersMsPerTask: perTask(3, 'processorMs'),
     }
   } finally {
-    await Promise.all(parts.map((part) => part.kill('SIGKILL') && once(part, 'exit')))
+    await Promise.all(parts.filter((part) => part.kill('SIGKILL')).map((part) => once(part, 'exit')))
     rmSync(top, { recursive: true, force: true })
   }
 }

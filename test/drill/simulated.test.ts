@@ -32,6 +32,12 @@ async function promiseBrokenBy(steps: string, seed = 1): Promise<string | undefi
   return (await simulate({ seed, steps: parseSteps(steps) })).broken?.promise
 }
 
+/** For a situation that only some seeds meet. Which ones do changes with every timer that the code gains. */
+async function holdsForASeed(holds: (seed: number) => Promise<boolean>, from: number): Promise<boolean> {
+  for (let seed = from; seed < from + 10; seed++) if (await holds(seed)) return true
+  return false
+}
+
 t.test(
   'the 200 seeds of simulated/seeds-*.test.ts meet every kind of step, and moves that lose their source, target or leader',
   async (t) => {
@@ -50,13 +56,14 @@ t.test('a seed tells the same story twice, and another seed tells another', asyn
 })
 
 t.test('a binding starts the waiting task, although nothing else changes', async (t) => {
-  const { story, broken } = await simulate({ seed: 243, steps: parseSteps('upgrade; restore') })
-  const after = story.slice(story.findIndex((line) => line.includes('is bound to')))
-  t.equal(broken, undefined)
-  t.match(
-    after.find((line) => line.endsWith('starts')),
-    /cache/,
-  )
+  // In some seeds the database is still starting at that moment, and its reports would wake the planners too.
+  const startsFirst = async (seed: number): Promise<boolean> => {
+    const { story, broken } = await simulate({ seed, steps: parseSteps('upgrade; restore') })
+    const boundAt = story.findIndex((line) => line.includes('is bound to'))
+    t.equal(broken, undefined)
+    return boundAt !== -1 && /cache/.test(story.slice(boundAt).find((line) => line.endsWith('starts')) ?? '')
+  }
+  t.ok(await holdsForASeed(startsFirst, 243))
 })
 
 t.test('a leader that admits any data breaks the promise of data, and the year shrinks to its cause', async (t) => {
@@ -117,8 +124,8 @@ t.test('a leader that replaces all slots at once breaks the promise of service',
       o,
     )
   }
-  // In seed 1 one replica is so slow to stop that the other's successor is healthy by then.
-  t.equal(await promiseBrokenBy('deploy good', 2), 'service')
+  // In some seeds one replica is so slow to stop that the other's successor is healthy by then.
+  t.ok(await holdsForASeed(async (seed) => (await promiseBrokenBy('deploy good', seed)) === 'service', 1))
 })
 
 t.test('an error that escapes from a verb breaks the promise of rest', async (t) => {
