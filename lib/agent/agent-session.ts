@@ -1,12 +1,12 @@
 import { abortable } from '../base/abort.js'
 import type { Clock } from '../base/clock.js'
-import { SkeinError } from '../base/errors.js'
+import { isSkeinError, SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 import { momentOf } from '../base/moment.js'
 import type { Assignments, ManagerAddress, SessionApi, SessionHello, SessionOpened } from '../contract/peers/session.js'
 import { beat } from './heartbeats.js'
-import type { Reporter } from './reporter.js'
-import { within } from './waits.js'
+import type { Reporter, SendReports } from './reporter.js'
+import { pauseOrThrow, within } from './waits.js'
 import type { Worker } from './worker.js'
 
 export interface SessionParts {
@@ -21,6 +21,8 @@ export interface SessionParts {
 
 const openTimeoutMs = 5_000
 const reportTimeoutMs = 10_000
+/** The pause before reports are sent again to a leader that has too many waiting. */
+const busyMs = 500
 
 /** Registers the node. @throws as SessionApi.open, ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED */
 export async function openSession(parts: SessionParts, hello: SessionHello, signal: AbortSignal): Promise<SessionOpened> {
@@ -56,11 +58,18 @@ async function report(
   { session }: SessionOpened,
   signal: AbortSignal,
 ): Promise<never> {
-  return reporter.run(
-    (reports) => within(clock, reportTimeoutMs, api.report(node, session, reports), signal, 'report'),
-    (ids) => worker.forget(ids),
-    signal,
-  )
+  const send: SendReports = async (reports) => {
+    for (;;) {
+      try {
+        return await within(clock, reportTimeoutMs, api.report(node, session, reports), signal, 'report')
+      } catch (error) {
+        // A new session would only add to the leader's work.
+        if (!isSkeinError(error, 'ERR_SKEIN_BUSY')) throw error
+        await pauseOrThrow(clock, busyMs, signal)
+      }
+    }
+  }
+  return reporter.run(send, (ids) => worker.forget(ids), signal)
 }
 
 /** Applies assignments. After a gap in the sequence it reopens the stream, which starts with a complete assignment. */

@@ -166,8 +166,8 @@ export class Agent implements AsyncDisposable {
     return this.#worker.reports()
   }
 
-  runners(): Iterable<MeteredTask> {
-    return this.#worker.runners()
+  runners(which: 'all' | 'measurable'): Iterable<MeteredTask> {
+    return this.#worker.runners(which)
   }
 
   /** The resources reserved by this node's unfinished tasks. */

@@ -6,10 +6,28 @@ import { setImmediate } from 'node:timers/promises'
  */
 const itemsPerTurn = 50
 
+/** All peers of a process share its event loop, and so its turns. This is the last turn that has been given away. */
+let turn: { items: number; readonly begun: Promise<void> | undefined; readonly over: Promise<void> } | undefined
+
 /** Processes the items in order, and yields to the event loop between batches. */
 export async function inTurns<T>(items: readonly T[], work: (some: readonly T[]) => Promise<void>): Promise<void> {
   for (let from = 0; from < items.length; from += itemsPerTurn) {
-    if (from > 0) await setImmediate()
-    await work(items.slice(from, from + itemsPerTurn))
+    const some = items.slice(from, from + itemsPerTurn)
+    const begun = takeTurn(some.length)
+    if (begun !== undefined) await begun
+    await work(some)
   }
+}
+
+/** Undefined if the present turn has room. */
+function takeTurn(items: number): Promise<void> | undefined {
+  if (turn === undefined || turn.items + items > itemsPerTurn) {
+    const begun = turn?.over
+    const over: Promise<void> = (begun?.then(() => setImmediate()) ?? setImmediate()).then(() => {
+      if (turn?.over === over) turn = undefined
+    })
+    turn = { items: 0, begun, over }
+  }
+  turn.items += items
+  return turn.begun
 }

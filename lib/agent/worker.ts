@@ -63,6 +63,8 @@ export class Worker {
   readonly #runners = new Map<string, TaskRunner>()
   /** The self-fencing runners. They have their own map because every assignment scans them. */
   readonly #fenced = new Map<string, TaskRunner>()
+  /** The unfinished tasks whose units tell their usage. They are scanned every two seconds. */
+  readonly #measurable = new Set<TaskRunner>()
   /** Tasks being removed, each with any new assignment that has arrived for its id meanwhile. */
   readonly #leaving = new Map<string, AssignedTask | undefined>()
   readonly #removals = new Set<Promise<void>>()
@@ -141,8 +143,8 @@ export class Worker {
     return this.#fenced.size > 0
   }
 
-  runners(): Iterable<TaskRunner> {
-    return this.#runners.values()
+  runners(which: 'all' | 'measurable'): Iterable<TaskRunner> {
+    return which === 'all' ? this.#runners.values() : this.#measurable
   }
 
   runner(id: string): TaskRunner | undefined {
@@ -376,18 +378,28 @@ export class Worker {
         // A kept task must not return to the traffic through a restart of the peer. If the write fails, the first probes decide.
         if (task.spec.ready) this.#options.db.write({ put: [{ task: runner.task, report: runner.report }] }).catch(() => {})
       },
-      record: (report) => this.#record(runner.task, report),
+      record: (report) => {
+        this.#noteMeasurable(runner)
+        return this.#record(runner.task, report)
+      },
       clock,
       random,
       logger,
     })
     this.#kept.delete(task.id)
     this.#runners.set(task.id, runner)
+    this.#noteMeasurable(runner)
     if (!isTerminal(report.state)) this.#reserve(task, 1)
     if (task.spec.selfFenceAfterMs !== undefined) this.#fenced.set(task.id, runner)
     this.#saw(runner)
     logs?.reached(task.id, report.state)
     void this.#guarded(runner.run())
+  }
+
+  #noteMeasurable(runner: TaskRunner): void {
+    if (runner.unit?.usage === undefined) return
+    if (isTerminal(runner.report.state)) this.#measurable.delete(runner)
+    else this.#measurable.add(runner)
   }
 
   #reserve({ spec: { reserve } }: AssignedTask, by: 1 | -1): void {

@@ -29,6 +29,11 @@ export function planShortages(view: View, nowMs: number, hasNoNode: (task: Task)
   for (const service of levelOf(view.cluster) < 5 ? [] : view.services()) {
     const { id } = service
     if (service.shortage === undefined && view.census(id).pendingCount === 0) continue
+    // While a large service starts, thousands of tasks only wait for their turn.
+    if (service.shortage === undefined && !isTried(view, id, hasNoNode)) {
+      isOpen = true
+      continue
+    }
     const { count, sample, hasYoung } = waitingOf(view, service, nowMs)
     const isKnown = sample === undefined ? !hasYoung : hasNoNode(sample)
     isOpen ||= hasYoung || !isKnown
@@ -40,15 +45,22 @@ export function planShortages(view: View, nowMs: number, hasNoNode: (task: Task)
   return { ops, isOpen }
 }
 
+/** Judges by the task that has waited longest, which the scheduler tries first. */
+function isTried(view: View, service: string, hasNoNode: (task: Task) => boolean): boolean {
+  const { pending, pendingCount } = view.census(service)
+  const [slot = 0] = pending.unordered
+  return pendingCount < slotsReadMax || [...view.tasksOfSlot(service, slot)].some(hasNoNode)
+}
+
 /** The pending tasks that a new node could take. `sample` is the one of the newest version. */
 function waitingOf(view: View, { id, specVersion, spec }: Service, nowMs: number) {
   const waiting: { count: number; sample?: Task; hasYoung: boolean } = { count: 0, hasYoung: false }
   if (view.spec(id, specVersion)?.mode.isGlobal || spec.placement?.with?.length) return waiting
-  const { pendingCount, unsteady } = view.census(id)
+  const { pendingCount, pending } = view.census(id)
   const freesRoom = ({ node = '', observed }: Task): boolean =>
     !isTerminal(observed) && view.node(node)?.availability === 'active' && view.node(node)?.state !== 'down'
   let read = 0
-  for (const slot of unsteady.unordered) {
+  for (const slot of pending.unordered) {
     if (read >= Math.min(pendingCount, slotsReadMax)) break
     const tasks = [...view.tasksOfSlot(id, slot)]
     const task = tasks.findLast((each) => each.observed === 'pending' && isMeantToRun(each))

@@ -223,3 +223,16 @@ t.test('the session ends when the manager ends the assignment stream', async (t)
   await manager.until(() => manager.streams === 2)
   t.equal(manager.hellos.length, 2)
 })
+
+t.test('reports that a busy leader refuses are sent again in the same session', async (t) => {
+  const { agent, manager, clock } = bench(t)
+  manager.reportError = new SkeinError('ERR_SKEIN_BUSY', 'too many', { limit: 'waitingMax' })
+  manager.first = complete([aTask('web.1.1')])
+  await agent.start()
+  await manager.until(() => manager.reports.length === 1)
+  await settle()
+  manager.reportError = undefined
+  clock.advance(500)
+  await manager.until(() => manager.stateOf('web.1.1') === 'running')
+  t.equal(manager.hellos.length, 1)
+})

@@ -11,7 +11,7 @@ export function startMeter(peer: PeerState, agent: Agent): void {
   const meter = new NodeMeter({
     ...peer.theGossip().usage,
     clock: peer.chores,
-    runners: () => agent.runners(),
+    runners: () => agent.runners(catalog.services().some(({ gauge }) => gauge !== undefined) ? 'all' : 'measurable'),
     gaugeOf: (service) => catalog.service(service)?.gauge,
     traffic: () => traffic.read(peer.clock.now()),
   })
