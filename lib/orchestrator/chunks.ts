@@ -65,11 +65,23 @@ function bytesPerTask(op: Op): number {
   }
 }
 
-function cut(op: Op): Op[] {
+function cut(whole: Op): Op[] {
+  const op = whole.op === 'tasks.assign' && whole.tasks.length > taskOpsMax ? byNode(whole) : whole
   const perPiece = Math.max(1, Math.min(taskOpsMax, Math.floor((planChunkBytesMax - opBytes) / Math.max(1, bytesPerTask(op)))))
   const pieces: Op[] = []
   for (let from = 0; from < tasksOf(op); from += perPiece) pieces.push(pieceOf(op, from, from + perPiece))
   return pieces
+}
+
+/** Each command causes a message to each of its nodes, and their answers. A large assignment is therefore cut node by node. */
+function byNode(op: Extract<Op, { op: 'tasks.assign' }>): Op {
+  const ofNode = new Map<string, number[]>()
+  for (const [at, node] of op.nodes.entries()) {
+    const task = op.tasks[at] as number
+    if (ofNode.get(node)?.push(task) === undefined) ofNode.set(node, [task])
+  }
+  const groups = [...ofNode]
+  return { ...op, tasks: groups.flatMap(([, tasks]) => tasks), nodes: groups.flatMap(([node, tasks]) => tasks.map(() => node)) }
 }
 
 function pieceOf(op: Op, from: number, to: number): Op {

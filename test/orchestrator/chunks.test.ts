@@ -49,3 +49,10 @@ t.test('no operations make no command', async (t) => {
   t.same(chunksOf([]), [])
   t.same(chunksOf([{ op: 'tasks.remove', tasks: [] }]), [])
 })
+
+t.test('a large assignment is cut node by node, and each task keeps its node', async (t) => {
+  const tasks = handles(3_000)
+  const ops = chunksOf([{ op: 'tasks.assign', tasks, nodes: tasks.map((task) => `n${task % 3}`) }]).flat()
+  const nodesOf = (op: Op) => (op.op === 'tasks.assign' ? op.tasks.map((task, at) => `${op.nodes[at]} has ${task % 3}`) : [])
+  t.same(ops.map((op) => [...new Set(nodesOf(op))].join()).sort(), ['n0 has 0', 'n1 has 1', 'n2 has 2'])
+})
