@@ -42,6 +42,7 @@ t.test('the largest possible node list fits in one message', async (t) => {
     leading: () => true,
     linearizable: async () => undefined,
     raftRole: () => 'learner',
+    lookout: () => ({ desk: { unrecordedSilence: () => undefined } }),
     load: () => ({
       cpu: 0.123,
       memoryFreeBytes: large,
