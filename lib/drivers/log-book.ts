@@ -20,7 +20,7 @@ export interface LogBookOptions {
 const newline = 0x0a
 const goesOn = 0x2b
 const droppedText = '[skein: the lines of this task made room for others]'
-const missingText = '[skein: lines are missing here: they were dropped before they were read]'
+export const missingText = '[skein: lines are missing here: they were dropped before they were read]'
 
 /**
  * A task's bounded log. The oldest lines are dropped first, and the log can be read while it grows. Each record is `<ISO time>

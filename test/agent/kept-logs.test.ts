@@ -170,6 +170,28 @@ t.test('lines that an engine sends again are kept once, and lines after a clock 
   t.same(await texts(), ['a', 'set back', 'b', 'c', 'd', 'e'])
 })
 
+t.test('lines that a driver has dropped before their copy leave a notice, which a search shows too', async (t) => {
+  const { write, texts, collector } = nodeOn(segmentsInMemory())
+  await write(`${web}.1.1`, [lineOf('a', 1)])
+  collector.add(assigned(`${web}.1.1`), sourceOf([lineOf('y', 25), lineOf('z', 26)]))
+  await collector.remove(`${web}.1.1`)
+  t.match(await texts(), { length: 4, 0: 'a', 1: /lines are missing here/, 2: 'y' })
+  for (const grep of ['wanted', 'missing']) t.match(await texts({ grep }), { length: 1, 0: /lines are missing here/ })
+  t.same(await texts({ grep: 'z', sinceMs: startMs + 26 }), ['z'])
+})
+
+t.test('a search asks the driver of a large log only for its newest lines', async (t) => {
+  const { write, texts, collector } = nodeOn(segmentsInMemory())
+  const [lines, tails] = [flood(3_000), new Set<number | undefined>()]
+  await write(`${web}.1.1`, lines.slice(0, -1))
+  collector.add(assigned(`${web}.1.1`), (options) => {
+    if (options.since) tails.add(options.tail)
+    return sourceOf(lines.slice(-(options.tail ?? lines.length)))(options)
+  })
+  t.match(await texts({ grep: '2999 ' }), { length: 1 })
+  t.same([...tails], [10_000])
+})
+
 t.test('a followed log that stalls is opened again', async (t) => {
   const { collector, tick, archive, texts } = nodeOn(segmentsInMemory())
   const [task, lines] = [`${web}.1.1`, [lineOf('a', 1)]]

@@ -150,7 +150,7 @@ t.test('probes that time out are ended, and logs are bounded only where the engi
     (await engine.docker.getContainer((await containersOf(engine, service))[0]?.Id ?? '').inspect()).HostConfig.LogConfig?.Config[
       'max-size'
     ]
-  t.same([await sizeOn(near, 'probed'), await sizeOn(far, 'shop')], ['77m', String(2 ** 20)])
+  t.same([await sizeOn(near, 'probed'), await sizeOn(far, 'shop')], ['77m', String(25 * 2 ** 20)])
   await services.remove('probed')
 })
 

@@ -121,6 +121,11 @@ export class LogArchive {
     return this.#shares.get(service)?.segments ?? new Map()
   }
 
+  /** Puts a notice of missing lines before the task's next records. */
+  markGap(service: string, task: string): void {
+    this.#shareOf(service).lost.add(task)
+  }
+
   hasLost(service: string, task: string): boolean {
     return this.#shares.get(service)?.lost.has(task) === true
   }
@@ -237,7 +242,7 @@ export class LogArchive {
   }
 
   #lose(service: string, task: string, why: string): void {
-    this.#shareOf(service).lost.add(task)
+    this.markGap(service, task)
     const { clock, logger } = this.options
     if (clock.now() - this.#warnedAtMs < sweepMs) return
     this.#warnedAtMs = clock.now()

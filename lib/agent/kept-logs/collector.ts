@@ -159,7 +159,8 @@ export class LogCollector {
     try {
       await archive.flush()
       const extents = extentsOf(archive.segmentsOf(service).get(id))
-      for await (const line of linesAfter(archive, extents, entry.source, { follow: extent === 'follow', signal })) {
+      const onGap = (): void => archive.markGap(service, id)
+      for await (const line of linesAfter(archive, extents, entry.source, { follow: extent === 'follow', signal }, onGap)) {
         if (signal.aborted) break
         watch?.saw(line)
         await archive.add(service, id, recordsOf(line))

@@ -15,7 +15,7 @@ import {
 } from '../../contract/log-search.js'
 import type { LogRequest, NodeLine } from '../../contract/logs.js'
 import type { UnitLogLine } from '../../drivers/driver.js'
-import { decodeLines, isNotice } from '../../drivers/log-book.js'
+import { decodeLines, isNotice, missingText } from '../../drivers/log-book.js'
 import { parseTaskId } from '../../model/task.js'
 import type { LogArchive } from './archive.js'
 import type { LogCollector } from './collector.js'
@@ -133,6 +133,13 @@ async function scanSegments(archive: LogArchive, logs: readonly TaskLog[], filte
     if (signal.aborted || lastMs < Math.max(sinceMs, found.floorMs)) return
     if (segment.firstMs > untilMs) continue
     const records = await archive.read(segment, sizeBytes)
+    // A filter would hide the notice of lost lines, among which may be the wanted one.
+    if ((filter.grep || filter.streams) && records.includes(missingText))
+      for (const line of decodeLines(records).filter(isNotice)) {
+        const atMs = line.at.getTime()
+        const isMatch = new LineMatcher(filter).push(line).length > 0
+        if (!isMatch && atMs >= sinceMs && atMs <= untilMs) found.add({ ...line, task: segment.task }, segment.number)
+      }
     if (filter.grep && !mayMatch(records, test)) continue
     const matcher = new LineMatcher(source === undefined ? ofGone : filter)
     const matches = [...decodeLines(records).flatMap((line) => matcher.push(line)), ...matcher.end()]

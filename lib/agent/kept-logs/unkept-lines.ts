@@ -17,27 +17,45 @@ export interface Extent {
 /** An engine stamps the two streams apart, so their lines may be out of order by this much. */
 const disorderMs = 1_000
 
-/** An engine's file of the default size has fewer lines than this. */
+/** Repeats are noticed in files with fewer lines than this. */
 const rememberedLinesMax = 16_384
+
+/** To find a time, an engine reads all its files. So the newest lines of a large log are tried first. */
+const shortcut = { fromBytes: 2 * 1024 * 1024, lines: 2_000 }
 
 export function extentsOf(segments: readonly Segment[] = []): readonly Extent[] {
   return segments.flatMap((segment) => (segment.sizeBytes === 0 ? [] : [{ segment, sizeBytes: segment.sizeBytes }]))
 }
 
-/** The lines of the source that come after those in the extents of its task. */
+/** The lines of the source that come after those in the extents of its task. `onGap` is called where the source has lost some. */
 export async function* linesAfter(
   archive: LogArchive,
   extents: readonly Extent[],
   source: LineSource,
   options: Pick<LogOptions, 'follow' | 'tail' | 'signal'>,
+  onGap?: () => void,
 ): AsyncGenerator<UnitLogLine> {
   const { sinceMs, position } = await positionAfter(archive, extents)
   const repeats = new Repeats()
-  for await (const line of source({ ...options, ...(sinceMs !== undefined && { since: new Date(sinceMs) }) })) {
+  const start = sinceMs !== undefined && { since: new Date(sinceMs), ...(await tailFor(extents, source, options, sinceMs)) }
+  let isFirst = true
+  for await (const line of source({ ...options, ...start })) {
     const { stream, at } = line
+    // A source that has lost nothing still has the last kept line.
+    if (isNotice(line) || (isFirst && at.getTime() > (sinceMs ?? Infinity) + disorderMs)) onGap?.()
+    isFirst = false
     if (repeats.beginAt(line)) position.request()
     if (!isNotice(line) && at.getTime() >= (sinceMs ?? -Infinity) && position.isNew({ task: '', stream, at })) yield line
   }
+}
+
+/** A tail that reaches back to `sinceMs`, with room for the lines that are written meanwhile. */
+async function tailFor(extents: readonly Extent[], source: LineSource, options: LogOptions, sinceMs: number) {
+  const keptBytes = extents.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+  if (options.follow || options.tail !== undefined || keptBytes < shortcut.fromBytes) return undefined
+  for await (const { at } of source({ ...options, tail: shortcut.lines }))
+    return at.getTime() < sinceMs ? { tail: 5 * shortcut.lines } : undefined
+  return undefined
 }
 
 /**

@@ -9,9 +9,10 @@ import type { Assigned, LogOptions, UnitLogLine } from '../driver.js'
 import type { LogBook } from '../log-book.js'
 import type { LogShelf } from '../log-shelf.js'
 import { type Engine, statusOf } from './engine.js'
+import { Follower } from './follower.js'
 import { frames, logLinesOf, type StampedLines, stampedLines, terminalFrames } from './output.js'
 
-/** Bounds the copy when a spec asks the engine for a large log. The default log holds fewer lines than this. */
+/** Bounds the copy, of which the shelf keeps only the newest megabytes. */
 const copiedLinesMax = 50_000
 /** The copy delays the report of the task's end, so a hung engine must not hold it for long. */
 const copyWithinMs = 10_000
@@ -23,6 +24,7 @@ export class ContainerLog {
   readonly #task: Assigned
   readonly #shelf: LogShelf
   readonly #readable = deferred()
+  readonly #followers = new Set<Follower>()
   #book: LogBook | undefined
   #isClosed = false
   #isRemoved = false
@@ -44,7 +46,7 @@ export class ContainerLog {
     let hasLines = false
     try {
       if (follow) await abortable(this.#readable.promise, signal, 'logs')
-      for await (const some of this.#isClosed ? [] : this.#fromEngine({ ...options, signal })) {
+      for await (const some of this.#isClosed ? [] : this.#read({ ...options, signal })) {
         for (const line of logLinesOf(some)) {
           if (signal.aborted) return
           hasLines = true
@@ -75,6 +77,9 @@ export class ContainerLog {
         }
       }
       if (run !== undefined) await book.append(run.stream, run.lines, run.at)
+      // The rest of a burst is lost to its readers once the container is removed.
+      const behind = [...this.#followers].flatMap(({ isBehind, ended }) => (isBehind ? [ended] : []))
+      await abortable(Promise.all(behind), signal, 'logs').catch(() => {})
     } catch (error) {
       if (statusOf(error) !== notReadableStatus) throw error
     } finally {
@@ -94,6 +99,22 @@ export class ContainerLog {
     this.#isRemoved = true
     await this.#book?.remove()
     await this.#shelf.remove(this.#task.id)
+  }
+
+  async *#read(options: LogOptions & { readonly signal: AbortSignal }): AsyncGenerator<StampedLines, void> {
+    if (!options.follow) return yield* this.#fromEngine(options)
+    const { tail: _, ...untailed } = options
+    const follower = new Follower({
+      open: (since) => this.#fromEngine(since ? { ...untailed, since } : options),
+      canOpen: () => !this.#isClosed,
+      wallMs: Date.now,
+    })
+    this.#followers.add(follower)
+    try {
+      yield* follower.read()
+    } finally {
+      this.#followers.delete(follower)
+    }
   }
 
   async *#fromEngine(options: LogOptions & { readonly signal: AbortSignal }): AsyncGenerator<StampedLines, void> {

@@ -154,7 +154,12 @@ class DockerDriver {
     this.#sent = new SentFiles({ ...host, engine: this.#engine, cluster: () => store.host.cluster })
     this.#dir = settings.dir ?? host.dir
     const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
-    this.#shelf = new LogShelf({ dir: this.#dir, bytesMax: settings.logBytesMax, filesMax: settings.logFilesMax, endedBytesMax })
+    this.#shelf = new LogShelf({
+      dir: this.#dir,
+      bytesMax: settings.endedLogBytesMax,
+      filesMax: settings.logFilesMax,
+      endedBytesMax,
+    })
   }
 
   get engine(): Engine {

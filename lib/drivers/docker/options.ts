@@ -19,7 +19,7 @@ export interface DockerDriverOptions {
   readonly secretsDir?: string
   /** The directory for logs of ended tasks. Default: inside the peer's directory, or else memory. */
   readonly dir?: string
-  /** Bytes of one log file of a task, from 32 KiB. Default 1 MiB. */
+  /** Bytes of one log file of a task, from 32 KiB. Default 25 MiB in the engine, and 1 MiB once the task has ended. */
   readonly logBytesMax?: number
   /** Log files kept per task. Default 2. */
   readonly logFilesMax?: number
@@ -28,6 +28,7 @@ export interface DockerDriverOptions {
 export interface DockerSettings extends Required<Omit<DockerDriverOptions, 'addressPools' | 'dir'>> {
   readonly pools: readonly Subnet[]
   readonly dir: string | undefined
+  readonly endedLogBytesMax: number
 }
 
 type Rule = readonly [expected: string, holds: (value: unknown) => boolean]
@@ -71,7 +72,9 @@ export function resolveDockerOptions(options: DockerDriverOptions): DockerSettin
     credentialHelpers: options.credentialHelpers ?? {},
     secretsDir: resolve(options.secretsDir ?? sharedMemory),
     dir: options.dir,
-    logBytesMax: options.logBytesMax ?? 1024 ** 2,
+    // A burst waits in the engine's files until the peer has copied it.
+    logBytesMax: options.logBytesMax ?? 25 * 1024 ** 2,
+    endedLogBytesMax: options.logBytesMax ?? 1024 ** 2,
     logFilesMax: options.logFilesMax ?? 2,
   }
 }
