@@ -28,6 +28,8 @@ export interface DeskWorld {
 }
 
 const itemsMax = 500
+/** Longer than an election. */
+const outageMs = 10_000
 /** A look without a predecessor within this time cannot know whether a problem has lasted in between. */
 const rememberedMs = 60_000
 
@@ -40,6 +42,7 @@ export class ProblemDesk {
   #seen = { atMs: Number.NEGATIVE_INFINITY, sinceMs: new Map() as ReadonlyMap<string, number> }
   #leaderlessSinceMs: number | undefined
   #hadLeader = false
+  #regainedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(world: DeskWorld) {
     this.#world = world
@@ -49,6 +52,9 @@ export class ProblemDesk {
   }
 
   leaderIs(leader: string | undefined): void {
+    const { clock } = this.#world
+    const lackedMs = this.#hadLeader ? clock.wallMs() - (this.#leaderlessSinceMs ?? Infinity) : Infinity
+    if (leader !== undefined && lackedMs >= outageMs) this.#regainedAtMs = clock.now()
     this.#hadLeader ||= leader !== undefined
     this.#leaderlessSinceMs = leader === undefined ? (this.#leaderlessSinceMs ?? this.#world.clock.wallMs()) : undefined
   }
@@ -57,6 +63,16 @@ export class ProblemDesk {
   get isLed(): boolean {
     const { leader, leading, quorum } = this.#world.status()
     return leader !== undefined && (!leading || 2 * quorum.reachable > quorum.voters)
+  }
+
+  /** When this manager last got a leader after its own start, or after more than an election. */
+  get regainedAtMs(): number {
+    return this.#regainedAtMs
+  }
+
+  get lacksVoter(): boolean {
+    const { all, answering } = this.#world.voters()
+    return all.some((id) => !answering.has(id))
   }
 
   /** Returns a test for the nodes that do not answer although no leader can record that. Undefined while there is a leader. */

@@ -67,9 +67,9 @@ export class Lookout implements Lookouts {
   }
 
   async alarm(): Promise<AlarmState> {
-    if (this.desk.isLed) return 'led'
     const reporter = await this.#openReporter()
-    return reporter === undefined ? 'none' : reporter.hasRaisedAlarm ? 'raised' : 'ready'
+    if (reporter?.hasRaisedAlarm) return 'raised'
+    return this.desk.isLed ? 'led' : reporter === undefined ? 'none' : 'ready'
   }
 
   async #run(): Promise<void> {

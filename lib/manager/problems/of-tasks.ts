@@ -52,7 +52,7 @@ export function ofTasks(
   const causes = [...new Set([...(worst?.node === undefined ? [] : [worst.node]), ...away.nodes])]
   const subject = qualifiedName(service, name)
   const title = isJob
-    ? `Job ${subject} does not get on`
+    ? `Job ${subject} makes no progress`
     : worst?.kind === 'looping' || (worst?.kind === 'failing' && !isShort)
       ? `${subject} keeps crashing`
       : `${subject} runs ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${shown.ready === undefined ? 'healthy' : 'ready'}`}`

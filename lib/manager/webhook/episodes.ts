@@ -33,6 +33,8 @@ interface Episode {
   /** Undefined for a notice of an earlier leader, until the problem is seen. */
   problem: Problem | undefined
   presentMs: number
+  /** How long the problem has been critical since it last was a warning. */
+  criticalMs?: number
   lastSeenMs: number
 }
 
@@ -62,7 +64,9 @@ export class Episodes {
         continue
       }
       episode.problem = problem
-      if (episode.lastSeenMs === this.#lookedAtMs) episode.presentMs += nowMs - this.#lookedAtMs
+      const lastedMs = episode.lastSeenMs === this.#lookedAtMs ? nowMs - this.#lookedAtMs : 0
+      episode.presentMs += lastedMs
+      episode.criticalMs = problem.severity === 'critical' ? (episode.criticalMs ?? 0) + lastedMs : 0
     }
     for (const [id, episode] of this.#open) {
       if (present.has(id)) episode.lastSeenMs = nowMs
@@ -76,10 +80,12 @@ export class Episodes {
   /** What the next message should say. It stays due until `notices` shows its delivery. */
   due(notices: readonly Notice[]): readonly Change[] {
     const nowMs = this.#lookedAtMs
-    const noticed = new Set(notices.map(({ id }) => id))
-    const began = [...this.#open].flatMap(([id, { problem, presentMs }]): Change[] =>
-      problem !== undefined && presentMs >= times.beginMs && !noticed.has(id) ? [{ type: 'began', problem }] : [],
-    )
+    const sentAs = new Map(notices.map(({ id, severity }) => [id, severity]))
+    const began = [...this.#open].flatMap(([id, { problem, presentMs, criticalMs = 0 }]): Change[] => {
+      // A receiver may wake somebody only for critical problems, so a warning that turns critical begins again.
+      const unsentMs = !sentAs.has(id) ? presentMs : sentAs.get(id) === 'critical' ? 0 : criticalMs
+      return problem !== undefined && unsentMs >= times.beginMs ? [{ type: 'began', problem }] : []
+    })
     const ended = notices.flatMap((notice): Change[] => {
       const absentForMs = nowMs - (this.#open.get(notice.id)?.lastSeenMs ?? nowMs)
       return nowMs >= this.#warmAtMs && absentForMs >= this.#holdMs(notice.id) ? [{ type: 'ended', notice, absentForMs }] : []

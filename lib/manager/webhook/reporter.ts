@@ -1,6 +1,7 @@
 /**
  * Reports to one receiver from one manager. The leader reports all problems, and records each delivery in the store for its
- * successor. The loss of the quorum is reported by the surviving manager with the lowest id, which also sends its end.
+ * successor. The loss of the quorum is reported by the surviving manager with the lowest id, which also sends its end. If that
+ * manager may be gone, the next leader sends the end.
  */
 
 import type { Clock } from '../../base/clock.js'
@@ -10,7 +11,7 @@ import type { Store } from '../../store/store.js'
 import type { ProblemDesk } from '../problems/desk.js'
 import { listFor } from '../problems/list.js'
 import { Announcer, type NoticeBook } from './announcer.js'
-import type { Change } from './episodes.js'
+import { type Change, times } from './episodes.js'
 import { messageOfChanges, type Sender, testMessage } from './message.js'
 import { OwnBook } from './own-book.js'
 import { post } from './post.js'
@@ -19,7 +20,7 @@ export interface ReporterWorld {
   readonly clock: Clock
   readonly store: Pick<Store, 'view' | 'submit'>
   readonly storage: Storage
-  readonly desk: ProblemDesk
+  readonly desk: Pick<ProblemDesk, 'isLed' | 'look' | 'seenIds' | 'regainedAtMs' | 'lacksVoter'>
   readonly node: string
   readonly stopping: AbortSignal
   /** Aborts when this manager's leadership ends. Undefined unless it leads. */
@@ -39,6 +40,8 @@ export class Reporter {
   readonly #world: ReporterWorld
   readonly #ownBook: OwnBook
   readonly #alarm: Announcer
+  /** The end of an outage whose sender is not among the managers that answer. */
+  #unclaimedAtMs: number | undefined
   #leading: { readonly term: AbortSignal; readonly announcer: Announcer } | undefined
 
   private constructor(world: ReporterWorld, receiver: string, book: OwnBook) {
@@ -70,6 +73,7 @@ export class Reporter {
     }
     this.#alarm.step([], new Set())
     if (term === undefined) return
+    const isNewTerm = this.#leading?.term !== term
     if (this.#leading?.term !== term) this.#leading = { term, announcer: this.#announcer(this.#storeBook(term)) }
     const all = desk.look().filter(({ id }) => id !== 'webhook')
     const listed = listFor(all, everything)
@@ -78,6 +82,7 @@ export class Reporter {
     for (const { id, isOnlyCause } of all) if (isOnlyCause) present.delete(id)
     for (const { id } of listed) present.add(id)
     this.#leading.announcer.step(listed, present)
+    await this.#adoptAlarm(isNewTerm)
   }
 
   /** Resolves with the reason of a failure. */
@@ -85,6 +90,26 @@ export class Reporter {
     const failure = await this.#post(testMessage(this.#world.sender()))
     if (failure === undefined) this.#leading?.announcer.retrySoon()
     return failure
+  }
+
+  /**
+   * Only its sender knows of an alarm. If a manager stays away after an outage, the leader assumes that this manager has raised one.
+   * An end without a beginning harms less than an alarm that never ends.
+   */
+  async #adoptAlarm(isNewTerm: boolean): Promise<void> {
+    const { clock, desk, alarmsOfOthers } = this.#world
+    if (isNewTerm) {
+      const mayBeOwed = clock.now() - desk.regainedAtMs < times.holdMs && desk.lacksVoter && !this.hasRaisedAlarm
+      const isUnclaimed = mayBeOwed && ![...(await alarmsOfOthers()).values()].includes('raised')
+      this.#unclaimedAtMs = isUnclaimed ? clock.now() : undefined
+    }
+    if (this.#unclaimedAtMs === undefined || clock.now() - this.#unclaimedAtMs < times.warmUpMs) return
+    const sinceMs = clock.wallMs() - (clock.now() - this.#unclaimedAtMs)
+    this.#unclaimedAtMs = undefined
+    if (desk.lacksVoter)
+      await this.#ownBook.record([
+        { id: 'quorum', kind: 'quorum', severity: 'critical', title: 'The cluster has no quorum', sinceMs },
+      ])
   }
 
   /** A manager that still has a leader shows that only this one is cut off, which the leader reports. */

@@ -26,6 +26,7 @@ class Scene {
   attempts = 0
   isReceiverUp = true
   isStoreUp = true
+  severity: Problem['severity'] = 'warning'
   readonly #clock = new ManualClock()
   readonly #notices = new Map<string, Notice>()
   #announcer = this.#elected()
@@ -38,7 +39,7 @@ class Scene {
     for (let left = seconds; left > 0; left--) {
       this.#clock.advance(1_000)
       this.#announcer.step(
-        listed.map((id) => problem(id)),
+        listed.map((id) => problem(id, { severity: this.severity })),
         new Set([...listed, ...folded]),
       )
       await this.#announcer.idle
@@ -72,6 +73,24 @@ t.test('a brief problem is not sent, and lasting ones share a message', async (t
   await scene.pass(60, ['a', 'b'])
   await scene.pass(60, [], ['b'])
   t.same(scene.received, ['+a +b', '-a'], 'a problem that has become part of another has not ended')
+})
+
+t.test('a warning that turns critical is sent again, once', async (t) => {
+  const scene = new Scene()
+  for (const [severity, seconds, expected] of [
+    ['warning', 30, '+a'],
+    ['critical', 5, '+a'],
+    ['warning', 30, '+a'],
+    ['critical', 30, '+a+a'],
+    ['warning', 30, '+a+a'],
+    ['critical', 30, '+a+a'],
+  ] as const) {
+    scene.severity = severity
+    await scene.pass(seconds, ['a'])
+    t.equal(scene.received.join(''), expected)
+  }
+  await scene.pass(30)
+  t.equal(scene.received.join(''), '+a+a-a')
 })
 
 t.test('a problem that flaps for an hour costs a few messages', async (t) => {
