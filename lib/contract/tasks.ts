@@ -44,8 +44,8 @@ export interface Task extends Meta {
   /** The task completed, and its restart policy requires no further run. */
   readonly finished: boolean
   /**
-   * The task's node is down, so `observed` is the last known state. The task continues if the node returns before a replacement
-   * runs.
+   * The task's node is down, or is silent while there is no leader. `observed` is then the last known state. The task continues if
+   * the node returns before a replacement runs.
    */
   readonly away: boolean
   /** The task belongs to a global service, and its node takes no tasks now. Its slot is neither restarted nor updated. */

@@ -112,6 +112,9 @@ t.test('a problem begins once and ends once across a change of leader, and only 
 
 t.test('without a quorum the survivor names the silent managers, and reports the beginning and the end', slow, async (t) => {
   await eventually('all vote', async () => (await m1.peer.clusterStatus()).quorum.reachable === 3)
+  const task = { driver: 'inline', command: ['web'] }
+  await m1.peer.services.create({ name: 'each', mode: 'global', task })
+  await eventually('all have a task', async () => (await m1.peer.services.get('each')).running === 4)
   // The two others are cut off from each other too, and see the same loss from their side.
   const heals = [split([m1, w1], [m2, m3]), split([m2], [m3])]
   await eventually('the loss is sent', async () => eventsOf('quorum').includes('began quorum from m1'))
@@ -126,6 +129,9 @@ t.test('without a quorum the survivor names the silent managers, and reports the
     items.map(({ name, state }) => `${name} ${state}`),
     ['m1 ready', 'm2 unknown', 'm3 unknown', 'w1 ready'],
   )
+  const tasks = await m1.peer.tasks.list({ service: 'each' }, { deadlineMs: 60_000 })
+  t.same(tasks.items.flatMap(({ away, nodeName }) => (away ? [nodeName] : [])).sort(), ['m2', 'm3'])
+  t.match(await m1.peer.services.get('each', { deadlineMs: 60_000 }), { running: 2, stale: true })
   heals.push(split([m1], [w1]))
   t.match(await w1.peer.problems({ deadlineMs: 1_000 }), { stale: true, asOf: Date, items: [{ id: 'unreachable' }] })
   for (const heal of heals) heal()

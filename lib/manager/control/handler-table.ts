@@ -41,9 +41,11 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
   const { store } = world
   const view = () => store.view()
   const { submit, once } = writerOf(store)
+  const silence = () => world.lookout().desk.unrecordedSilence()
   const servicesOver = (submit: Writer['submit']) =>
     serviceHandlers({
       trafficOf: world.trafficOf,
+      silence,
       prepare: (id, spec, context) => prepareSpec(world, id, spec, context),
       store,
       submit,
@@ -56,7 +58,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...nodeHandlers({
       clock: world.clock,
       store,
-      facts: () => ({ ...world, isSilent: world.lookout().desk.unrecordedSilence() }),
+      facts: () => ({ ...world, isSilent: silence() }),
       checkHosts: (ref, context) => checkHosts(world, ref, context),
       term: () => world.term(),
       checkRemovable: (record) => world.checkRemovable(record),
@@ -75,7 +77,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...leaseHandlers(world, { submit }),
     ...rolloutHandlers(world, { submit, once }),
     ...releaseHandlers(world, { submit, once }),
-    ...taskHandlers(view, world),
+    ...taskHandlers(view, world, silence),
     ...payloadHandlers({
       open: (secret) => world.openSecret(secret),
       view,

@@ -38,10 +38,13 @@ export interface LiveFacts {
   slotEnd(view: View, task: TaskRecord): 'exhausted' | 'finished' | undefined
 }
 
-export function presentService(view: View, service: ServiceRecord): Service {
+export function presentService(view: View, service: ServiceRecord, isSilent?: LiveFacts['isSilent']): Service {
   const ports = view.spec(service.id, service.specVersion)?.ports
   let running = 0
-  for (const [id, count] of view.runningOfService(service.id)) if (!isNodeAway(view.node(id))) running += count
+  for (const [id, count] of view.runningOfService(service.id)) {
+    const node = view.node(id)
+    if (!isNodeAway(node) && !(node && isSilent?.(node))) running += count
+  }
   return {
     id: service.id,
     name: service.spec.name,
@@ -84,6 +87,7 @@ function presentReadiness(view: View, { id, spec }: ServiceRecord, running: numb
 export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Task {
   const serviceName = serviceNameOf(view, task)
   const end = facts.slotEnd(view, task)
+  const node = task.node === undefined || isTerminal(task.observed) ? undefined : view.node(task.node)
   return {
     id: taskId(task),
     name: `${serviceName}.${task.slot}`,
@@ -108,7 +112,7 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
     current: facts.current(view, task),
     exhausted: end === 'exhausted',
     finished: end === 'finished',
-    away: isAway(view, task) || isLeftBehind(view, task),
+    away: isAway(view, task) || isLeftBehind(view, task) || (node !== undefined && facts.isSilent?.(node) === true),
     ...(isSuspended(view, task) && { suspended: true }),
     ...readyOf(view, task),
     ...(isCanary(view, task) && { canary: true }),

@@ -24,7 +24,7 @@ import type { PreparedSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
-import { presentService } from './present.js'
+import { type LiveFacts, presentService } from './present.js'
 import { withRequests } from './present-rollout.js'
 import { restorationOps } from './releases.js'
 import { submissionOf, type Writer } from './writer.js'
@@ -32,6 +32,7 @@ import { submissionOf, type Writer } from './writer.js'
 export interface ServiceHandlersWorld extends Writer {
   readonly store: Store
   readonly trafficOf?: TrafficOf | undefined
+  readonly silence?: () => LiveFacts['isSilent']
   prepare(service: string, spec: ServiceSpec, context: CallContext): Promise<PreparedSpec>
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
@@ -46,6 +47,7 @@ export function serviceHandlers({
   once,
   endpoints,
   trafficOf,
+  silence,
 }: ServiceHandlersWorld): Handlers<ServiceVerb> {
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
@@ -69,11 +71,12 @@ export function serviceHandlers({
     },
     'services.get': async ({ ref }, context) => {
       const record = find(ref, context)
-      return withRequests(presentService(view(), record), record, trafficOf?.(record.id))
+      return withRequests(presentService(view(), record, silence?.()), record, trafficOf?.(record.id))
     },
     'services.list': async ({ filter }, context) => {
       const found = [...within(view(), context).services()].filter(({ spec }) => fits(spec, filter))
-      return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each)))
+      const isSilent = silence?.()
+      return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each, isSilent)))
     },
     'services.replace': async ({ ref, spec: given, version, takeFrom = [] }, context) => {
       await pauseIfLarge(given)

@@ -26,11 +26,16 @@ export interface TaskHandlersWorld extends LiveFacts {
 /** Tasks in one page: some hundred KiB, and a few milliseconds of the manager's time. */
 export const pageTasks = 500
 
-export function taskHandlers(view: () => View, world: TaskHandlersWorld): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb>> {
-  const shown = (task: TaskRecord): Task => presentTask(view(), task, world)
+export function taskHandlers(
+  view: () => View,
+  world: TaskHandlersWorld,
+  silence: () => LiveFacts['isSilent'] = () => undefined,
+): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb>> {
+  const facts = (): TaskHandlersWorld => ({ ...world, isSilent: silence() })
   return {
     'tasks.list': async ({ after, ...filter }, context) => {
-      const { version } = view()
+      const [{ version }, now] = [view(), facts()]
+      const shown = (task: TaskRecord): Task => presentTask(view(), task, now)
       if (after === undefined) {
         const tasks = tasksFor(seenBy(view(), context), filter).map(shown).sort(bySlotNewestFirst)
         return { items: tasks, version, stale: false }
@@ -44,8 +49,8 @@ export function taskHandlers(view: () => View, world: TaskHandlersWorld): Handle
         ...(next !== undefined && { next }),
       }
     },
-    'tasks.get': async ({ ref }, context) => shown(findTask(within(view(), context), ref)),
-    'tasks.why': async ({ ref }, context) => why(view(), findTask(within(view(), context), ref), world, context.principal),
+    'tasks.get': async ({ ref }, context) => presentTask(view(), findTask(within(view(), context), ref), facts()),
+    'tasks.why': async ({ ref }, context) => why(view(), findTask(within(view(), context), ref), facts(), context.principal),
   }
 }
 
