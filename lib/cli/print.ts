@@ -185,8 +185,3 @@ export function memoryText(bytes: number): string {
   }
   return `${amount}${units[unit]}`
 }
-
-/** Quotes a command for a shell. */
-export function commandText(words: readonly string[]): string {
-  return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(' ')
-}

@@ -1,13 +1,14 @@
 /** `skein rollout …` and `skein service rollback`. */
 
 import type { Command } from 'commander'
+import { commandText } from '../../base/command-text.js'
 import type { ServiceVersion } from '../../contract/rollouts.js'
 import type { Canary, Service } from '../../contract/service-state.js'
 import { canaryDefaults, trafficText } from '../../model/canary.js'
 import { dataSwitchWarnings } from '../../model/data-switch.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { age, type Column, commandText, printable } from '../print.js'
+import { age, type Column, printable } from '../print.js'
 import type { Session } from '../session.js'
 import { showWait, type WaitOptions, waitFor } from './service-wait.js'
 

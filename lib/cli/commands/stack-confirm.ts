@@ -1,9 +1,9 @@
 /** Shows what `skein deploy` will change, and asks. */
 
+import { commandText } from '../../base/command-text.js'
 import { SkeinError } from '../../base/errors.js'
 import { memory } from '../../base/size-text.js'
 import type { StackDiff } from '../../contract/stacks.js'
-import { commandText } from '../print.js'
 import { differences } from '../service-spec/differences.js'
 import type { Session } from '../session.js'
 

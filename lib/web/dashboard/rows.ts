@@ -1,4 +1,5 @@
 /** Turns the API's objects into the rows that the page shows. Pure. Variables and secrets are never copied. */
+import { commandText } from '../../base/command-text.js'
 import type { ClusterEvent } from '../../contract/events.js'
 import type { LogLine } from '../../contract/logs.js'
 import type { Node } from '../../contract/nodes.js'
@@ -43,7 +44,7 @@ export function serviceRow(service: Service, wallMs: number): ServiceRow {
     stack: stack && qualifiedName(service, stack),
     mode: spec.autoscale ? 'autoscaled' : modeName(spec.mode).replace('replicated-', '').replace('-', ' '),
     policy: policyOf(service),
-    runs: clipped(spec.task.image?.split('@')[0] ?? spec.task.command?.join(' ') ?? ''),
+    runs: clipped(spec.task.image?.split('@')[0] ?? commandText(spec.task.command ?? [])),
     labels: labelTexts(labels),
     version: service.specVersion,
     desired,

@@ -2,6 +2,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { type LogRow, logLinesMax } from '../protocol.js'
 import { follow } from './connection.js'
 import { Fault, Panel, Time } from './parts.js'
+import { useSite } from './site.js'
 
 type Line = LogRow & { readonly id: number }
 
@@ -37,6 +38,8 @@ export function Logs({ service }: { service: string }) {
     setQuery(next)
   }
   const shown = frozen ?? lines
+  const { isOld } = useSite()
+  const whyEmpty = isOld ? 'Logs can be read again once a leader answers.' : isBusy ? 'Asking the nodes…' : 'No lines so far.'
   const tools = (
     <div class="row">
       <Search onSearch={search} />
@@ -60,7 +63,7 @@ export function Logs({ service }: { service: string }) {
             <Time atMs={atMs} /> <b>{source}</b> {text}
           </div>
         ))}
-        {shown.length === 0 && <span class="muted">{isBusy ? 'Asking the nodes…' : 'No lines so far.'}</span>}
+        {shown.length === 0 && <span class="muted">{whyEmpty}</span>}
       </div>
     </Panel>
   )

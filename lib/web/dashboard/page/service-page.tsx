@@ -46,7 +46,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
       <div class="split">
         <div class="stack">
           {answer !== undefined && answer.runs.length > 0 && <Runs runs={answer.runs} />}
-          <Versions service={service} versions={answer?.versions ?? []} />
+          {answer !== undefined && <Versions service={service} versions={answer.versions} />}
         </div>
         <Timeline events={events.filter((event) => event.kind !== 'node' && event.name.replace(/\.\d+$/, '') === name)} />
       </div>
