@@ -225,7 +225,7 @@ export class NodeProxy {
   }
 
   async answerLeader(request: ProxyRequest): Promise<ProxyAnswer> {
-    const answer = await answerLeader(this.#context, this.#http, request)
+    const answer = await answerLeader(this.#context, this.#http, this.#virtual, request)
     if (request.type === 'hold') await this.#virtual.settle() // a direct connection would pass the hold
     return answer
   }

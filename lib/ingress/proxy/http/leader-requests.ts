@@ -5,6 +5,8 @@ import { messageOf } from '../../../base/errors.js'
 import type { ProxyAnswer, ProxyRequest } from '../../../contract/peers/proxy.js'
 import { findPort } from '../../../discovery/index.js'
 import type { ProxyContext } from '../context.js'
+import type { DirectConnections } from '../drains.js'
+import { idleMsOf } from '../idle.js'
 import { describeDeafPort, listenersOfContainer } from './container-listeners.js'
 import type { HttpRoutes } from './http-routes.js'
 
@@ -12,7 +14,12 @@ type RequestOf<Type> = Extract<ProxyRequest, { type: Type }>
 
 const probeMs = 1_500
 
-export async function answerLeader(context: ProxyContext, http: HttpRoutes, request: ProxyRequest): Promise<ProxyAnswer> {
+export async function answerLeader(
+  context: ProxyContext,
+  http: HttpRoutes,
+  direct: DirectConnections,
+  request: ProxyRequest,
+): Promise<ProxyAnswer> {
   switch (request.type) {
     case 'hold':
       context.dialer.holds.set(request.service, request.forMs)
@@ -25,7 +32,7 @@ export async function answerLeader(context: ProxyContext, http: HttpRoutes, requ
     case 'canaries':
       return { canaries: context.dialer.canaries.reports() }
     case 'idle':
-      return { idleMs: request.services.map((id) => Math.floor(Math.min(context.sleepers.idleMs(id), context.local.idleMs(id)))) }
+      return { idleMs: await idleMsOf(context, direct, request.services) }
     case 'probe':
       return await probe(context, request)
   }

@@ -1,0 +1,20 @@
+/** Tells the leader for how long services have been unused at this node. */
+import type { DirectConnections } from './drains.js'
+import type { Sleepers } from './sleepers.js'
+
+interface IdleWorld {
+  readonly sleepers: Pick<Sleepers, 'idleMs' | 'noteUse'>
+  readonly local: { readonly all: ReadonlyMap<string, { readonly service: string }>; idleMs(service: string): number }
+}
+
+/** A direct connection counts too. It stays open when its service is given `min: 0` later, and passes no proxy. */
+export async function idleMsOf(
+  { sleepers, local }: IdleWorld,
+  direct: Pick<DirectConnections, 'directActivityOf'>,
+  services: readonly string[],
+): Promise<readonly number[]> {
+  const asked = new Set(services)
+  for (const [task, { service }] of [...local.all])
+    if (asked.has(service) && (await direct.directActivityOf(task)) !== undefined) sleepers.noteUse(service, performance.now())
+  return services.map((id) => Math.floor(Math.min(sleepers.idleMs(id), local.idleMs(id))))
+}
