@@ -33,7 +33,14 @@ export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeV
       const { walkUrl } = await import('../http/walk-url.js')
       const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) }, context)).text
       const steps = await walkUrl(
-        { ...certificateWorld(world), sight: context, proxies, acmeFailure, explain },
+        {
+          ...certificateWorld(world),
+          sight: context,
+          proxies,
+          hasLeader: world.leaderNode() !== undefined,
+          acmeFailure,
+          explain,
+        },
         targetOf(url),
         addresses,
       )

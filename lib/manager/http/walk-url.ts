@@ -25,6 +25,8 @@ export interface WalkWorld extends CertificateWorld {
   /** Routes, ports and services that the caller may not see count as missing. */
   readonly sight: Sight
   readonly proxies: Pick<Proxies, 'ask' | 'askAll'>
+  /** Waking a service is a write, so it needs a leader. */
+  readonly hasLeader: boolean
   acmeFailure(host: string): string | undefined
   explain(task: Task): Promise<string>
 }
@@ -147,9 +149,20 @@ function judgeCertificate({ view, open, wallMs, acmeFailure }: WalkWorld, host: 
   )
 }
 
-async function walkTasks({ view, proxies, explain }: WalkWorld, { service, port }: Backend): Promise<readonly PathStep[]> {
+async function walkTasks(
+  { view, proxies, explain, hasLeader }: WalkWorld,
+  { service, port }: Backend,
+): Promise<readonly PathStep[]> {
   if (service.autoscaled?.replicas === 0)
-    return [found('healthy task', 'ok', `service ${service.spec.name} is asleep, and the next request wakes it`)]
+    return [
+      hasLeader
+        ? found('healthy task', 'ok', `service ${service.spec.name} is asleep, and the next request wakes it`)
+        : found(
+            'healthy task',
+            'broken',
+            `service ${service.spec.name} is asleep, and cannot wake without a quorum; see skein status`,
+          ),
+    ]
   const tasks = [...view.tasksOfService(service.id)]
   const canary = openCanaryOf(service)
   const withheldFrom = canary?.percent === 0 ? canary.fromVersion : Number.POSITIVE_INFINITY

@@ -59,6 +59,7 @@ export function findQuorum(facts: Facts): readonly Found[] {
   const needed = Math.floor(quorum.voters / 2) + 1
   const isLost = quorum.reachable < needed
   const own = view.node(self)?.name ?? self
+  const hasSleepers = [...view.services()].some(({ autoscaled }) => autoscaled?.replicas === 0)
   const who = silent.length === 0 ? '' : `: ${names} ${silent.length === 1 ? 'does' : 'do'} not answer`
   return [
     {
@@ -66,7 +67,7 @@ export function findQuorum(facts: Facts): readonly Found[] {
       kind: 'quorum',
       severity: 'critical',
       title: `${isLost ? 'The cluster has no quorum' : 'The cluster has no leader'}${who}`,
-      detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; running tasks go on, but nothing can be changed or replaced`,
+      detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; running tasks go on, but nothing can be changed or replaced${hasSleepers ? ', and sleeping services cannot wake' : ''}`,
       remedy: isLost
         ? `bring back ${names || 'the other managers'}, or mend the network of ${own}; if they are lost for good, see skein raft recover`
         : "if no election succeeds within seconds, check the managers' network, disks and logs",

@@ -28,12 +28,7 @@ export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): 
     const tasks = mayHaveTasks ? ofTasks(facts, service, shown, nodes, slotsMax) : undefined
     const isFromRollout = rollout !== undefined && shown.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
     const found = [rollout, tasks && isFromRollout ? { ...tasks, causes: [rollout.id] } : tasks]
-    const others = [
-      ofJob(service, shown),
-      ofNoNode(service, shown),
-      ofErrors(facts, service, nodes),
-      ofAutoscaler(service, nodes),
-    ]
+    const others = [ofJob(service, shown), ofNoNode(service, shown), ofErrors(facts, service, nodes), ofAutoscaler(service)]
     for (const each of [...found, ...others]) if (each !== undefined) yield each
   }
 }
@@ -82,7 +77,11 @@ function ofRollout(
   }
   if (rollback?.failure !== undefined && !rollout.isDismissed) {
     const title = `The update of ${subject} failed, and ${phase === 'rolled-back' ? 'was' : 'is being'} rolled back`
-    return { ...failed, title, remedy: `${look(rollout.failedTask)}; the next deploy or scale of ${name} clears this` }
+    return {
+      ...failed,
+      title,
+      remedy: `${look(rollout.failedTask)}; the next deploy${service.spec.autoscale ? '' : ' or scale'} of ${name} clears this`,
+    }
   }
   if (stuckSinceMs === undefined || nowMs - stuckSinceMs < stuckMs || shown.endedAt !== undefined) return undefined
   const remedy = `see skein rollout status ${name}; skein rollout abort ${name} returns to the last good version`

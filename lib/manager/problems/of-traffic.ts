@@ -1,5 +1,6 @@
 /** Finds the services that answer with errors, and the autoscalers that cannot do their work. Pure. */
 
+import type { ScalingObstacle } from '../../model/autoscale.js'
 import { listOf } from '../../model/host-measures.js'
 import { namespaceOf, qualifiedName } from '../../model/namespace.js'
 import type { Service } from '../../model/service.js'
@@ -34,30 +35,38 @@ export function ofErrors({ view, requestsOf }: Facts, service: Service, troubled
   }
 }
 
+/** The remedies take the service's name. */
 const obstacleWords = {
-  max: 'needs more replicas than its maximum',
-  quota: 'needs more replicas than its quota allows',
-  figures: 'lacks the figures to scale by',
-  sleep: 'cannot go to sleep',
-  wake: 'cannot be woken',
-} as const
+  max: ['needs more replicas than its maximum', (name) => `skein service autoscale ${name} changes its bounds and targets`],
+  quota: [
+    'needs more replicas than its quota allows',
+    () => "ask the cluster's admin for a larger quota, or scale other services down",
+  ],
+  figures: [
+    'lacks the figures to scale by',
+    (name) => `skein top --service ${name} shows what is missing; mend the gauge, or upgrade the node`,
+  ],
+  sleep: ['cannot go to sleep', () => 'upgrade the nodes that run an earlier release'],
+  wake: ['cannot be woken', (name) => `skein service ps ${name} says why no task runs`],
+} as const satisfies Record<ScalingObstacle['kind'], readonly [string, (name: string) => string]>
 
-export function ofAutoscaler(service: Service, troubled: ReadonlyMap<string, Found>): Found | undefined {
+export function ofAutoscaler(service: Service): Found | undefined {
   const { id, spec, autoscaled } = service
   const obstacle = spec.autoscale && autoscaled?.obstacle
   if (obstacle === undefined) return undefined
-  const needsTasks = obstacle.kind !== 'max' && obstacle.kind !== 'quota'
-  const [node] = troubled.keys()
+  const { kind, text } = obstacle
+  const [words, remedyFor] = obstacleWords[kind]
+  const title = `${qualifiedName(service, spec.name)} ${words}`
   return {
     id: `autoscale/${id}`,
     kind: 'autoscale',
-    severity: obstacle.kind === 'wake' ? 'critical' : 'warning',
-    title: `${qualifiedName(service, spec.name)} ${obstacleWords[obstacle.kind]}`,
-    detail: obstacle.text,
-    remedy: `skein service autoscale ${spec.name} changes its bounds and targets`,
+    severity: kind === 'wake' ? 'critical' : 'warning',
+    title,
+    detail: text,
+    remedy: remedyFor(spec.name),
     scope: namespaceOf(service),
     service: id,
-    causes: needsTasks ? [tasksProblemId(id), ...(obstacle.kind === 'sleep' && node ? [nodeProblemId(node)] : [])] : [],
-    asEffect: `${qualifiedName(service, spec.name)} ${obstacleWords[obstacle.kind]}: ${obstacle.text}`,
+    causes: kind === 'sleep' ? ['releases'] : kind === 'figures' || kind === 'wake' ? [tasksProblemId(id)] : [],
+    asEffect: kind === 'sleep' ? title : `${title}: ${text}`,
   }
 }

@@ -247,6 +247,27 @@ t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the
   )
 })
 
+t.test('the remedy suits the obstacle of an autoscaler, and a lost quorum names sleep', async (t) => {
+  const world = web(1, 'v1')
+  const spec = { ...world.web.spec, autoscale: { min: 0, max: 1 } }
+  const write = (autoscaled: NonNullable<typeof world.web.autoscaled>) =>
+    world.tables.write({ kind: 'service', key: world.id, record: { ...world.web, spec, autoscaled } })
+  for (const [kind, remedy] of [
+    ['max', /service autoscale web/],
+    ['quota', /larger quota/],
+    ['figures', /skein top --service web/],
+    ['sleep', /^upgrade/],
+    ['wake', /service ps web/],
+  ] as const) {
+    write({ replicas: 1, atMs: 0, reason: '', obstacle: { kind, text: '' } })
+    t.match(listOf(world), [{ kind: 'autoscale', remedy }])
+  }
+  const lost = { leaderlessSinceMs: world.nowMs - 60_000, quorum: { voters: 3, reachable: 1 } }
+  t.match(listOf(world, lost)[0], { detail: /replaced$/ })
+  write({ replicas: 0, atMs: 0, reason: '' })
+  t.match(listOf(world, lost)[0], { detail: /sleeping services cannot wake$/ })
+})
+
 t.test('the slots that a look reads do not grow with the tasks', async (t) => {
   const cluster = new JobCluster(1, 5)
   const id = 'many'.padEnd(12, '0')
