@@ -35,14 +35,17 @@ export function checkAutoscale({ autoscale, mode, availability }: ServiceSpec, r
   refuseBudget(autoscale, availability?.minRunning ?? 0)
 }
 
-function refuseUnproxied({ min, requestsPerSecond, metric }: Autoscale, { ports = [], task }: ResolvedServiceSpec): void {
+function refuseUnproxied(autoscale: Autoscale, { ports = [], task }: ResolvedServiceSpec): void {
+  const { min, requestsPerSecond } = autoscale
   const [path, got] = min === 0 ? ['autoscale.min', min] : ['autoscale.requestsPerSecond', requestsPerSecond]
   const lack = min === 0 ? 'is 0, and nothing could wake the service' : 'counts the requests that pass the proxy'
-  // A container is called by name on any port. With only a gauge, it most likely fetches its work, and would never be woken.
-  const hasName =
-    hasOwnAddress(task) && task.container?.networkMode !== 'none' && (metric === undefined || requestsPerSecond !== undefined)
-  if (ports.length === 0 && !hasName)
-    throw invalid(path, `${lack}: it has no route and no port; add one${min === 0 ? ', or raise min' : ''}`, got)
+  // A container is called by name on any port. With only other targets, it most likely fetches its work, and would never be woken.
+  const hasName = hasOwnAddress(task) && task.container?.networkMode !== 'none'
+  const isCalled = hasName && (requestsPerSecond !== undefined || !hasTarget(autoscale))
+  if (ports.length === 0 && !isCalled) {
+    const byName = hasName ? '. If other containers call it by name, set requestsPerSecond' : ''
+    throw invalid(path, `${lack}: it has no route and no port; add one${min === 0 ? ', or raise min' : ''}${byName}`, got)
+  }
   const direct = ports.find(({ mode, published }) => mode === 'host' && published !== undefined)
   if (direct === undefined) return
   const remedy = 'publish it in ingress mode, and let a process listen on $PORT'

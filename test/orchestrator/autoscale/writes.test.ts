@@ -36,6 +36,10 @@ t.test('bad input is refused by name', async (t) => {
     [{ ports: [{ target: 80, published: 8080, mode: 'host' }] }, /port 8080 in host mode/],
     [{ ports: [], autoscale: { min: 0, max: 2, metric: { name: 'a', target: 1, port: 80 } } }, /nothing could wake/],
     [
+      { ports: [], task: { image: 'worker', resources: { reserve: { cpus: 1 } } }, autoscale: { min: 0, max: 2, cpu: 70 } },
+      /nothing could wake.*set requestsPerSecond/,
+    ],
+    [
       { ports: [], task: { command: ['work'] }, autoscale: { ...autoscale, min: 1 } },
       /^autoscale\.requestsPerSecond: .*no route and no port/,
     ],
