@@ -53,18 +53,25 @@ export class Watchers {
   /** `unpublished` must hold all changes of each command in it, in the same order on every replica. */
   publish(unpublished: readonly Change[], version: number): void {
     this.#version = version
-    const everywhere = this.#audiences.get(undefined)
+    // Every worker watches nodes, and a command may change a thousand tasks. So each audience is sorted out once for each kind.
+    const sortedOut = new Map<string, readonly Watcher[]>()
+    const readersOf = (window: string, kind: ChangeKind): readonly Watcher[] => {
+      const key = `${kind} ${window}`
+      const readers =
+        sortedOut.get(key) ??
+        [window, undefined].flatMap((each) => [...(this.#audiences.get(each) ?? [])]).filter((watcher) => watcher.takes(kind))
+      sortedOut.set(key, readers)
+      return readers
+    }
     for (const change of withPlaces(unpublished)) {
       const window = windowOf(change)
       const isOfNamespace = marksNamespace(change)
       if (isOfNamespace && change.was === undefined) this.#retained.created(window)
       this.#retained.add(window, change)
-      const audience = this.#audiences.get(window)
-      if (audience !== undefined) for (const watcher of audience) watcher.push(change)
-      if (everywhere !== undefined) for (const watcher of everywhere) watcher.push(change)
+      if (this.#watchers.size > 0) for (const watcher of readersOf(window, change.kind)) watcher.push(change)
       if (!isOfNamespace || change.type === 'set') continue
       this.#retained.removed(window, change.version)
-      for (const watcher of audience ?? []) watcher.endAt(change.version)
+      for (const watcher of this.#audiences.get(window) ?? []) watcher.endAt(change.version)
     }
   }
 
@@ -143,10 +150,14 @@ class Watcher {
       this.windows = wantsCommon ? [sight.namespace, commonWindow] : [sight.namespace]
   }
 
+  takes(kind: ChangeKind): boolean {
+    return this.#kinds?.has(kind) ?? true
+  }
+
   push(change: Change): void {
     // Queue nothing after an overflow. The reader lists all objects again when it receives the resync.
     if (this.#lost || this.#isEnding) return
-    if (change.version <= this.#since || this.#kinds?.has(change.kind) === false || !this.#wants(change)) return
+    if (change.version <= this.#since || !this.takes(change.kind) || !this.#wants(change)) return
     this.#queuedBytes += valueBytes(change)
     if (this.#queuedBytes > heldBytesMax || !this.#queue.push(change)) this.lose()
     this.wake()
