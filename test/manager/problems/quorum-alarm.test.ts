@@ -47,8 +47,8 @@ async function managers(t: Test) {
     Object.assign(desk, { isLed: leader !== undefined, regainedAtMs: clock.now(), lacksVoter: alive.length < 5 })
     for (let seconds = 0; seconds < 60; seconds++) {
       clock.advance(1_000)
-      await Promise.all(alive.map((node) => reporters.get(node)?.step()))
-      await Promise.all(alive.map((node) => reporters.get(node)?.idle))
+      await Promise.all(alive.map(async (node) => await reporters.get(node)?.step()))
+      await Promise.all(alive.map(async (node) => await reporters.get(node)?.idle))
     }
     return received.splice(0).join()
   }
