@@ -54,7 +54,7 @@ export interface UsageRow {
   readonly cpus?: Sum
   readonly memoryBytes?: Sum
   readonly metric?: Sum
-  /** Of one ready task whose gauge has no value. */
+  /** Why the gauge has no value, taken from one of the ready tasks that lack it. */
   readonly metricFault?: string
   /** The tasks that start, stop or fail their ready check. */
   readonly unready?: Pick<TaskFigures, 'cpus' | 'memoryBytes'>

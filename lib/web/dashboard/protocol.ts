@@ -3,7 +3,7 @@
 export type Access = 'read' | 'operate'
 export type Tone = 'ok' | 'busy' | 'warn' | 'bad' | 'off'
 
-/** Who a session is, and which buttons its page gets. */
+/** The identity of a session, and the actions that its page offers. */
 export interface Identity {
   readonly name: string
   readonly mayOperate: boolean
