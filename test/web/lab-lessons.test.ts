@@ -97,7 +97,7 @@ t.test('every lesson is in docs/guides/lessons.md, and only the fifth breaks a p
       [title, link, story, question, answer].filter((text) => !page.includes(text)),
       [],
     )
-    t.equal(formatLink({ ...parseLink(link), lesson: at + 1 }), link)
+    t.equal(formatLink({ ...parseLink(link), lesson: String(at + 1) }), link)
     t.equal(play(at + 1).broken.length > 0, at === 4)
   }
 })

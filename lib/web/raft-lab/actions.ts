@@ -1,21 +1,23 @@
 /** What each verb of a script does to the cluster. An action that is impossible leaves a note with the reason. */
 import { below } from '../../base/random.js'
 import type { LabCluster } from './cluster.js'
-import { namesOf } from './explain.js'
+import { type Marks, namesOf } from './explain.js'
 import { type Action, serversMax, serversMin, type Verb } from './link.js'
 import { delayMs, type Flight } from './network.js'
 import { diskMs, electionTick, type Server } from './server.js'
 
 type Handler = (cluster: LabCluster, ...args: number[]) => void
 
+const encoder = new TextEncoder()
+
 export function perform(cluster: LabCluster, { verb, args }: Action): void {
   handlers[verb](cluster, ...args)
 }
 
 const handlers: Record<Verb, Handler> = {
-  crash: onServer('crashes and keeps only its disk', (server) => server.crash()),
-  restart: onServer('restarts from its disk', (server) => server.restart()),
-  wipe: onServer('restarts with an erased disk, which Raft does not allow', (server) => server.wipe()),
+  crash: onServer('crashes and keeps only its disk', losingMemory('crash')),
+  restart: onServer('restarts from its disk', losingMemory('restart')),
+  wipe: onServer('restarts with an erased disk, which Raft does not allow', losingMemory('wipe'), { breach: 'disk' }),
   pause: onRunning('is paused: its clock stops and its messages queue up', (server) => {
     server.power = 'paused'
   }),
@@ -29,12 +31,11 @@ const handlers: Record<Verb, Handler> = {
     server.diskSpeed = 'fast'
   }),
   timeout: onRunning('is told to time out', (server, cluster) => cluster.drive(server, (node) => node.campaign())),
-  propose: onRunning('receives a write from a client', (server, cluster) =>
-    cluster.drive(server, (node) => node.propose(new TextEncoder().encode(`x=${++cluster.proposals}`))),
-  ),
-  read: onRunning('receives a read from a client', (server, cluster) =>
-    cluster.drive(server, (node) => node.readIndex(new TextEncoder().encode(`${cluster.notes.length}`))),
-  ),
+  propose: onRunning('receives a write from a client', (server, cluster) => {
+    const request = cluster.client.send(server.id, 'write')
+    if (!cluster.drive(server, (node) => node.propose(encoder.encode(request.write)))) cluster.client.fail(request, 'refused')
+  }),
+  read: onRunning('receives a read from a client', read),
   snapshot: onRunning('is told to take a snapshot', (server, cluster) =>
     cluster.note(
       `S${server.id} ${server.compact() ? 'replaces its applied entries with a snapshot' : 'has nothing to compact'}.`,
@@ -51,7 +52,10 @@ const handlers: Record<Verb, Handler> = {
   },
   promote: onServer('is proposed as a voter', ({ id }, cluster) => changeMembers(cluster, 'v', () => id)),
   remove: onServer('is proposed for removal', ({ id }, cluster) => {
-    const remaining = cluster.leader?.view().conf.voters.filter((voter) => voter !== id)
+    const view = cluster.leader?.view()
+    const pending = view?.log.slice(view.applied.length).map(({ text }) => text)
+    const mayOverlap = cluster.settings.off.includes('one-change')
+    const remaining = view?.conf.voters.filter((voter) => voter !== id && !(mayOverlap && pending?.includes(`remove S${voter}`)))
     if (remaining !== undefined && remaining.length < serversMin) cluster.note(`The lab keeps at least ${serversMin} voters.`)
     else changeMembers(cluster, 'r', () => id)
   }),
@@ -88,17 +92,42 @@ const handlers: Record<Verb, Handler> = {
     for (const { node } of cluster.servers.values()) {
       if (node.raft.state === 'StateLeader') continue
       node.raft.electionElapsed = 0
-      node.setRandomizedElectionTimeout(electionTick + below(cluster.random, electionTick))
+      node.setRandomizedElectionTimeout(electionTick + below(node.raft.options.random, electionTick))
     }
     cluster.note('Election timers run again.')
   },
 }
 
-function onServer(words: string, act: (server: Server, cluster: LabCluster) => void): Handler {
+function losingMemory(how: 'crash' | 'restart' | 'wipe') {
+  return (server: Server, { client }: LabCluster): void => {
+    server[how]()
+    client.abandon(server.id)
+  }
+}
+
+function read(server: Server, cluster: LabCluster): void {
+  const { raft } = server.node
+  const request = cluster.client.send(server.id, 'read')
+  const who = `S${server.id}`
+  if (raft.lead === 0) {
+    cluster.note(`${who} cannot serve the read: it knows no leader.`, '6.2')
+    cluster.client.fail(request, 'refused')
+  } else if (raft.lead !== server.id) cluster.note(`${who} holds the read and asks S${raft.lead} for its commit index.`, '6.4')
+  else if (!raft.committedInCurrentTerm())
+    cluster.note(`${who} holds the read until an entry of its own term is committed.`, '6.4')
+  else if (!cluster.settings.off.includes('quorum-read'))
+    cluster.note(`${who} holds the read and waits for a majority to confirm that it still leads.`, '6.4', { isKey: true })
+  cluster.drive(server, (node) => node.readIndex(encoder.encode(`${request.id}`)))
+}
+
+function onServer(words: string, act: (server: Server, cluster: LabCluster) => void, marks?: Marks): Handler {
   return (cluster, id) => {
     const server = cluster.servers.get(id)
-    cluster.note(server === undefined ? `There is no server S${id}.` : `S${id} ${words}.`)
-    if (server !== undefined) act(server, cluster)
+    if (server === undefined) cluster.note(`There is no server S${id}.`)
+    else {
+      cluster.note(`S${id} ${words}.`, undefined, marks)
+      act(server, cluster)
+    }
   }
 }
 
@@ -119,8 +148,20 @@ function onFlight(words: string, act: (flight: Flight, cluster: LabCluster) => v
 
 function changeMembers(cluster: LabCluster, type: 'l' | 'v' | 'r', member: () => number): void {
   const { leader } = cluster
-  if (leader === undefined) cluster.note('A change of members needs a leader.', '4.1')
-  else if (leader.node.raft.pendingConfIndex > leader.node.raft.log.applied)
-    cluster.note(`S${leader.id} allows one change of members at a time, and an earlier one may be pending.`, '4.1')
-  else cluster.drive(leader, (node) => node.proposeConfChange({ changes: [{ type, nodeId: member() }] }))
+  if (leader === undefined) {
+    cluster.note('A change of members needs a leader.', '4.1')
+    return
+  }
+  if (leader.node.raft.pendingConfIndex > leader.node.raft.log.applied) {
+    if (!cluster.settings.off.includes('one-change')) {
+      cluster.note(`S${leader.id} allows one change of members at a time, and an earlier one may be pending.`, '4.1', {
+        isKey: true,
+      })
+      return
+    }
+    cluster.note(`S${leader.id} starts a change of members without waiting for the previous one.`, '4.1', {
+      breach: 'one-change',
+    })
+  }
+  cluster.drive(leader, (node) => node.proposeConfChange({ changes: [{ type, nodeId: member() }] }))
 }

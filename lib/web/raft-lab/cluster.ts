@@ -1,17 +1,26 @@
 import { SkeinBug } from '../../base/assert.js'
 import { type Random, seededRandom } from '../../base/random.js'
-import { isRaftError, type Message, type RawNode } from '../../raft/core/index.js'
-import { explain } from './explain.js'
+import { isRaftError, type Message, RaftError, type RawNode } from '../../raft/core/index.js'
+import { Client } from './client.js'
+import { explain, type Marks } from './explain.js'
 import { type Settings, stepMs } from './link.js'
 import { type Flight, Network } from './network.js'
-import { Safety } from './safety.js'
-import { Server, type ServerView } from './server.js'
+import { type Property, Safety } from './safety.js'
+import { commonLength, isWrite, Server, type ServerView } from './server.js'
 
-export interface Note {
+export interface Note extends Marks {
   readonly atMs: number
   readonly text: string
   /** The section of the thesis. Actions of the user have none. */
   readonly section: string | undefined
+}
+
+export interface Violation {
+  readonly atMs: number
+  readonly property: Property
+  readonly how: string
+  /** The latest decision before the violation that Raft forbids. */
+  readonly cause: string | undefined
 }
 
 /** Servers, network and clock of one run. The same settings and actions always give the same run. */
@@ -19,19 +28,22 @@ export class LabCluster {
   readonly servers = new Map<number, Server>()
   readonly network = new Network()
   readonly safety = new Safety()
+  readonly client = new Client(this.safety)
+  readonly violations: Violation[] = []
+  /** The servers that have deleted a client's write from their log. */
+  readonly deleters = new Set<number>()
   readonly notes: Note[] = []
   /** The times at which a message arrived or a note was made, ascending. Stepping stops at these times. */
   readonly eventTimes = [0]
   readonly random: Random
-  readonly #settings: Settings
+  readonly settings: Settings
   nowMs = 0
-  proposals = 0
   /** While true, a server campaigns only when it is told to. */
   areTimersHeld = false
   #lastId = 0
 
   constructor(settings: Settings) {
-    this.#settings = settings
+    this.settings = settings
     this.random = seededRandom(settings.seed)
     while (this.servers.size < settings.servers) this.addServer()
   }
@@ -44,7 +56,7 @@ export class LabCluster {
 
   addServer(): number {
     const id = ++this.#lastId
-    this.servers.set(id, new Server(id, this.#settings, this.random))
+    this.servers.set(id, new Server(id, this.settings, this.random))
     return id
   }
 
@@ -54,9 +66,9 @@ export class LabCluster {
     for (const flight of this.network.flights.values()) if (flight.dueMs <= this.nowMs) this.#arrive(flight)
   }
 
-  /** Gives a server's core one input. Then carries out, checks and explains what the core decided. */
-  drive(server: Server, input: (node: RawNode) => void, received?: Message): void {
-    if (server.power === 'crashed') return
+  /** Gives a server's core one input. Then carries out, checks and explains what the core decided. Returns false if the core refused. */
+  drive(server: Server, input: (node: RawNode) => void, received?: Message): boolean {
+    if (server.power === 'crashed') return false
     const was = server.view()
     try {
       input(server.node)
@@ -64,10 +76,15 @@ export class LabCluster {
       for (const message of server.drain(this.nowMs)) this.network.send(message, this.nowMs)
       const now = server.view()
       this.safety.observe(was, now)
-      for (const [text, section] of explain({ was, now, received, reply })) this.note(text, section)
+      for (const explanation of explain({ was, now, received, reply, off: this.settings.off })) this.note(...explanation)
+      for (const explanation of this.client.observe(was, now, server.confirmedReads.splice(0))) this.note(...explanation)
+      this.#recordViolations()
+      if (now.log !== was.log && was.log.slice(commonLength(was.log, now.log)).some(isWrite)) this.deleters.add(now.id)
       if (now.conf !== was.conf) this.#retireRemoved(now)
+      return true
     } catch (error) {
       this.#handleRefusal(server, error)
+      return false
     }
   }
 
@@ -77,8 +94,8 @@ export class LabCluster {
     if (message.type === 'MsgSnap') this.servers.get(message.from)?.node.reportSnapshot(message.to, outcome === 'delivered')
   }
 
-  note(text: string, section?: string): void {
-    this.notes.push({ atMs: this.nowMs, text, section })
+  note(text: string, section?: string, marks?: Marks): void {
+    this.notes.push({ atMs: this.nowMs, text, section, isKey: section === undefined, ...marks })
     this.#markEvent()
   }
 
@@ -105,10 +122,24 @@ export class LabCluster {
     else this.drive(server, (node) => node.step(message), message)
   }
 
+  #recordViolations(): void {
+    if (this.violations.length === this.safety.broken.size) return
+    for (const [property, how] of [...this.safety.broken].slice(this.violations.length)) {
+      // A read changes no state, so an unconfirmed read can break only the property of reads.
+      const isCause = ({ breach }: Note) =>
+        breach !== undefined && (breach !== 'quorum-read' || property === 'Linearizable Reads')
+      this.violations.push({ atMs: this.nowMs, property, how, cause: this.notes.findLast(isCause)?.text })
+      this.#markEvent()
+    }
+  }
+
   #retireRemoved({ applied }: ServerView): void {
     for (const id of this.servers.keys()) {
       if (!applied.some(({ text }) => text === `remove S${id}`)) continue
+      // Leaders of diverging histories could otherwise remove each other's last servers.
+      if (this.servers.size === 1) return
       this.servers.delete(id)
+      this.client.abandon(id)
       this.note(`The removal of S${id} is committed, so S${id} is switched off.`, '4.1')
     }
   }
@@ -116,10 +147,14 @@ export class LabCluster {
   #handleRefusal(server: Server, error: unknown): void {
     if (isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND')) this.note(`S${server.id} ignores a reply from a non-member.`, '4.1')
     else if (isRaftError(error, 'ERR_PROPOSAL_DROPPED')) this.note(`S${server.id} refuses the proposal (${error.reason}).`, '6.2')
-    else if (error instanceof SkeinBug || isRaftError(error, 'ERR_OTHER_HISTORY')) {
-      // An erased disk breaks Raft's assumptions. A real peer stops in the same way when it notices.
+    else if (error instanceof SkeinBug || error instanceof RaftError) {
+      // An erased disk or a rule that is off breaks Raft's assumptions. A real peer stops in the same way when it notices.
       server.crash()
-      this.note(`S${server.id} stops itself, because a check of the core failed: ${error.message}.`, '3.8')
+      this.client.abandon(server.id)
+      this.note(`S${server.id} stops itself, because a check of the core failed: ${error.message}.`, '3.8', {
+        isKey: true,
+        departure: 'stopping',
+      })
     } else throw error
   }
 

@@ -1,22 +1,36 @@
 /** Puts the core's decisions into words. The outcome always comes from the core; this file only names the rule behind it. */
 import type { Message } from '../../raft/core/index.js'
+import type { Departure } from './departures.js'
+import type { Rule } from './rules.js'
 import { commonLength, type ServerView } from './server.js'
 
+export interface Marks {
+  /** The presenting mode pauses here, unless a lesson has captions of its own. */
+  readonly isKey?: boolean
+  /** Raft forbids this decision. It was possible because the rule is off, or because a disk was erased. */
+  readonly breach?: Rule | 'disk'
+  readonly departure?: Departure
+}
+
 /** A sentence, and its section in Ongaro's thesis "Consensus: Bridging Theory and Practice" (2014). */
-export type Explanation = readonly [text: string, section: string]
+export type Explanation = readonly [text: string, section: string, marks?: Marks]
 
 export interface Decision {
   readonly was: ServerView
   readonly now: ServerView
   readonly received: Message | undefined
   readonly reply: Message | undefined
+  readonly off: readonly Rule[]
 }
+
+const key: Marks = { isKey: true }
 
 export function* explain(decision: Decision): Generator<Explanation> {
   yield* explainRole(decision)
   if (decision.received !== undefined) yield* explainReply(decision, decision.received)
   yield* explainLog(decision)
   yield* explainCommit(decision)
+  yield* explainRead(decision)
 }
 
 export function namesOf(ids: readonly number[]): string {
@@ -28,78 +42,111 @@ function* explainRole({ was, now, received, reply }: Decision): Generator<Explan
   if (reply?.type === 'MsgPreVoteResp' && reply.to === now.id)
     yield [`${who} times out and asks whether it could win, without raising its term.`, '9.6']
   if (now.role === 'pre-candidate' || (now.role === was.role && now.term === was.term)) return
-  if (now.role === 'leader') yield [`${who} leads term ${now.term}: ${majorityOf(now)} voted for it.`, '3.4']
+  if (now.role === 'leader') yield [`${who} leads term ${now.term}: ${majorityOf(now)} voted for it.`, '3.4', key]
   else if (now.role === 'candidate') {
     const campaigns = `starts term ${now.term}, votes for itself and asks for votes.`
     if (received?.type === 'MsgTimeoutNow') yield [`At the leader's request, ${who} ${campaigns}`, '3.10']
     else if (was.role === 'pre-candidate') yield [`${who} wins the pre-vote, ${campaigns}`, '9.6']
-    else yield [`${who} times out, ${campaigns}`, '3.4']
+    else yield [`${who} times out, ${campaigns}`, '3.4', key]
   } else if (now.term > was.term) {
-    if (was.role === 'leader' || was.role === 'candidate') yield [`${who} sees the newer term ${now.term} and steps down.`, '3.3']
+    if (was.role === 'leader' || was.role === 'candidate')
+      yield [`${who} sees the newer term ${now.term} and steps down.`, '3.3', key]
     else if (received?.type !== 'MsgVote') yield [`${who} adopts the newer term ${now.term}.`, '3.3']
   } else if (was.role === 'leader') {
     if (now.role === 'joining') yield [`${who} steps down: its own removal is committed.`, '4.2.2']
-    else yield [`${who} steps down: no majority replied within an election timeout.`, '6.2']
+    else yield [`${who} steps down: no majority replied within an election timeout.`, '6.2', key]
   } else if (was.role.endsWith('candidate') && received !== undefined) {
-    const why = received.type.endsWith('Resp') ? 'it can no longer win' : `S${received.from} leads this term`
-    yield [`${who} ends its campaign: ${why}.`, '3.4']
+    if (received.type.endsWith('Resp'))
+      yield [`${who} ends its campaign: it can no longer win.`, '3.4', { departure: 'givingUp' }]
+    else yield [`${who} ends its campaign: S${received.from} leads this term.`, '3.4']
   }
 }
 
 function* explainReply(decision: Decision, { type, from, term, index, logTerm }: Message): Generator<Explanation> {
-  const { was, now, reply } = decision
+  const { was, now, reply, off } = decision
   const who = `S${now.id}`
   if (from === now.id || type === 'MsgStorageAppendResp') return
-  if (term > 0 && term < was.term)
-    yield [`${who} disregards S${from}: term ${term} is older than its own term ${was.term}.`, '3.3']
-  else if (type === 'MsgVote' || type === 'MsgPreVote') yield explainVote(decision, decision.received!)
+  if (term > 0 && term < was.term) {
+    const older = `term ${term} is older than its own term ${was.term}.`
+    const isObeyed = off.includes('term-check') && was.role !== 'leader' && (type === 'MsgApp' || type === 'MsgHeartbeat')
+    const isUnanswered = reply === undefined && !type.endsWith('Resp')
+    if (isObeyed) yield [`${who} obeys S${from}, although ${older}`, '3.3', { breach: 'term-check' }]
+    else yield [`${who} disregards S${from}: ${older}`, '3.3', isUnanswered ? { departure: 'staleTerm' } : {}]
+  } else if (type === 'MsgVote' || type === 'MsgPreVote') yield explainVote(decision, decision.received!)
   else if (type === 'MsgApp' && reply?.reject)
     yield [`${who} rejects the append: it has no entry ${index} of term ${logTerm}. S${from} must try an earlier index.`, '3.5']
 }
 
-function explainVote({ now, reply }: Decision, { type, from, term, index, logTerm }: Message): Explanation {
+function explainVote({ was, now, reply, off }: Decision, { type, from, term, index, logTerm }: Message): Explanation {
   const [who, vote] = [`S${now.id}`, type === 'MsgVote' ? 'vote' : 'pre-vote']
   if (reply === undefined) return [`${who} ignores the request of S${from}: the leader is still active.`, '4.2.3']
-  if (!reply.reject)
-    return [
-      `${who} grants S${from} its ${vote} for term ${term}: the candidate's log is up to date.`,
-      type === 'MsgVote' ? '3.4' : '9.6',
-    ]
-  const refuses = `${who} refuses S${from} its ${vote}`
-  const lastTerm = now.log.at(-1)?.term ?? 0
-  if (lastTerm > logTerm) return [`${refuses}: its own log ends in a newer term (${lastTerm} > ${logTerm}).`, '3.6.1']
-  if (lastTerm === logTerm && now.log.length > index)
-    return [`${refuses}: its own log is longer (${now.log.length} > ${index}).`, '3.6.1']
-  return [`${refuses}: it already ${now.vote === 0 ? 'follows a leader' : `voted for S${now.vote}`} in term ${now.term}.`, '3.4']
+  const ahead = howLogIsAhead(now, index, logTerm)
+  if (reply.reject) {
+    const refuses = `${who} refuses S${from} its ${vote}`
+    if (ahead !== undefined && !off.includes('up-to-date')) return [`${refuses}: ${ahead}.`, '3.6.1', key]
+    if (now.vote === 0)
+      return [`${refuses}: it already follows a leader in term ${now.term}.`, '3.4', { departure: 'knownLeader' }]
+    return [`${refuses}: it already voted for S${now.vote} in term ${now.term}.`, '3.4']
+  }
+  const grants = `${who} grants S${from} its ${vote} for term ${term}`
+  if (type === 'MsgVote' && term === was.term && was.vote !== 0 && was.vote !== from)
+    return [`${grants}, although it already voted for S${was.vote}.`, '3.4', { breach: 'one-vote' }]
+  if (ahead !== undefined) return [`${grants}, although ${ahead}.`, '3.6.1', { breach: 'up-to-date' }]
+  return [`${grants}: the candidate's log is up to date.`, type === 'MsgVote' ? '3.4' : '9.6']
+}
+
+/** Compares a voter's log with the last entry of a candidate. Undefined if the candidate is up to date. */
+function howLogIsAhead({ log }: ServerView, index: number, logTerm: number): string | undefined {
+  const lastTerm = log.at(-1)?.term ?? 0
+  if (lastTerm > logTerm) return `its own log ends in a newer term (${lastTerm} > ${logTerm})`
+  return lastTerm === logTerm && log.length > index ? `its own log is longer (${log.length} > ${index})` : undefined
 }
 
 function* explainLog({ was, now, received }: Decision): Generator<Explanation> {
   if (now.log === was.log) return
   const who = `S${now.id}`
   if (received?.type === 'MsgSnap') {
-    yield [`${who} installs a snapshot up to entry ${now.log.length}: the leader has discarded those entries.`, '5.1']
+    yield [`${who} installs a snapshot up to entry ${now.log.length}: the leader has discarded those entries.`, '5.1', key]
     return
   }
   const kept = commonLength(was.log, now.log)
-  if (kept < was.log.length) yield [`${who} deletes ${span(kept, was.log.length)}: the leader's log differs there.`, '3.5']
+  if (kept < was.log.length) yield [`${who} deletes ${span(kept, was.log.length)}: the leader's log differs there.`, '3.5', key]
   const appends = `${who} appends ${span(kept, now.log.length)} (${now.log.at(-1)?.text})`
   if (now.role !== 'leader') yield [`${appends}: its log matches the leader's up to there.`, '3.5']
   else if (was.role === 'leader') yield [`${appends} and starts to replicate it.`, '3.5']
   else yield [`${appends}, to have an entry of its own term to commit.`, '6.4']
 }
 
-function* explainCommit({ was, now }: Decision): Generator<Explanation> {
+function* explainCommit(decision: Decision): Generator<Explanation> {
+  const { was, now, received } = decision
   const who = `S${now.id}`
   if (now.commit > was.commit) {
-    const entries = span(was.commit, now.commit)
-    if (was.role === 'leader') yield [`${who} commits ${entries}: ${majorityOf(was)} has entry ${now.commit} on disk.`, '3.5']
-    else yield [`${who} learns of the commit and may apply ${entries}.`, '3.5']
+    const marks: Marks = received?.type.endsWith('VoteResp') ? { departure: 'commitByVote' } : {}
+    if (was.role === 'leader' && now.term === was.term) yield explainLeadersCommit(decision)
+    else yield [`${who} learns of the commit and may apply ${span(was.commit, now.commit)}.`, '3.5', marks]
   } else if (now.majorityIndex > Math.max(was.majorityIndex, now.commit)) {
-    yield [`${who} may not commit entry ${now.majorityIndex}: a majority has it, but it is from an older term.`, '3.6.2']
+    yield [`${who} may not commit entry ${now.majorityIndex}: a majority has it, but it is from an older term.`, '3.6.2', key]
   }
   if (now.conf !== was.conf && now.role === 'leader')
-    yield [`${who} now needs ${majorityOf(now)} among ${namesOf(now.conf.voters)}.`, '4.1']
-  if (now.readsAnswered > was.readsAnswered) yield [`${who} may answer the read: a majority confirmed the leader.`, '6.4']
+    yield [`${who} now needs ${majorityOf(now)} among ${namesOf(now.conf.voters)}.`, '4.1', key]
+}
+
+function explainLeadersCommit({ was, now, off }: Decision): Explanation {
+  const commits = `S${now.id} commits ${span(was.commit, now.commit)}`
+  const { term } = now.log[now.commit - 1]!
+  if (off.includes('majority') && now.majorityIndex < now.commit)
+    return [`${commits} without waiting for a majority.`, '3.5', { breach: 'majority' }]
+  if (term < now.term)
+    return [`${commits} by counting copies, although it is from the older term ${term}.`, '3.6.2', { breach: 'current-term' }]
+  const changesVoters = now.log.slice(was.commit, now.commit).some(({ text }) => /^(voter|remove)/.test(text))
+  const marks: Marks = changesVoters ? { ...key, departure: 'members' } : key
+  return [`${commits}: ${majorityOf(was)} has entry ${now.commit} on disk.`, '3.5', marks]
+}
+
+function* explainRead({ was, now, off }: Decision): Generator<Explanation> {
+  if (now.readsAnswered === was.readsAnswered) return
+  if (!off.includes('quorum-read')) yield [`S${now.id} may answer the read: a majority confirmed the leader.`, '6.4']
+  else yield [`S${now.id} serves the read, although no majority has confirmed the leader.`, '6.4', { breach: 'quorum-read' }]
 }
 
 function majorityOf({ conf: { voters } }: ServerView): string {

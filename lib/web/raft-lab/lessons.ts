@@ -1,16 +1,31 @@
-export interface Lesson {
-  readonly title: string
+/** One run of a lesson, with or without the lesson's rule. */
+export interface Telling {
   readonly link: string
+  readonly hasRule: boolean
+  readonly story: string
   /** Playing pauses at this time, when the story is over. */
   readonly endMs: number
-  readonly story: string
+  /** The presenting mode pauses at each of these, in order. */
+  readonly moments: readonly (readonly [atMs: number, caption: string])[]
+}
+
+export interface Lesson extends Telling {
+  readonly id: string
+  readonly title: string
   readonly question: string
   readonly answer: string
+  /** The name of the rule that the lesson is about. */
+  readonly rule?: string
+  /** The other run: without the rule if the lesson has it, and with the rule otherwise. */
+  readonly contrast?: Telling
 }
 
 /** Tests check each story against its run, and docs/guides/lessons.md against this list. */
 export const lessons: readonly Lesson[] = [
   {
+    id: '1',
+    hasRule: true,
+    moments: [],
     title: 'Why a majority',
     link: '#seed=1&servers=5&script=0:timeout:1,400:crash:4,400:crash:5,450:propose:1,800:crash:3,850:propose:1,1500:restart:3&at=350&lesson=1',
     endMs: 2100,
@@ -20,6 +35,9 @@ export const lessons: readonly Lesson[] = [
       'S1 cannot tell a crash from a partition. The other three could elect a leader that never saw x=2. Any two majorities share a server, so every election involves a server that has each committed entry (§3.5, §3.6).',
   },
   {
+    id: '2',
+    hasRule: true,
+    moments: [],
     title: 'Why timeouts are random',
     link: '#seed=1&servers=4&script=100:timeout:1,100:timeout:2,110:delay:3,110:delay:5&at=50&lesson=2',
     endMs: 1300,
@@ -29,6 +47,9 @@ export const lessons: readonly Lesson[] = [
       'The candidates would time out together again and could split the vote forever. With random timeouts, one server usually collects its votes before another starts (§3.4).',
   },
   {
+    id: '3',
+    hasRule: true,
+    moments: [],
     title: 'Why terms',
     link: '#seed=1&servers=5&script=0:timeout:1,400:split:1:2,450:propose:1,600:timeout:3,900:propose:3,1300:heal&at=350&lesson=3',
     endMs: 2000,
@@ -39,6 +60,9 @@ export const lessons: readonly Lesson[] = [
       'They lead different terms, and only S3 can reach a majority. S1 steps down when it sees term 2. Its x=1 was never committed or confirmed to the client, and is overwritten (§3.3, §3.5).',
   },
   {
+    id: '4',
+    hasRule: true,
+    moments: [],
     title: 'Why a stale log cannot win',
     link: '#seed=1&servers=3&script=0:timeout:1,400:crash:3,450:propose:1,800:crash:1,800:restart:3,900:timeout:3,1200:timeout:2&at=350&lesson=4',
     endMs: 1900,
@@ -48,6 +72,9 @@ export const lessons: readonly Lesson[] = [
       'A voter compares the last entries of both logs, first by term and then by index. S3 lacks the committed x=1 and would overwrite it as leader (§3.6.1).',
   },
   {
+    id: '5',
+    hasRule: true,
+    moments: [],
     title: 'Why votes and entries go to disk',
     link: '#seed=1&servers=3&script=0:hold,0:split:3,0:timeout:1,300:propose:1,600:split:1,600:wipe:2,600:mend:2:3,700:timeout:3,1000:propose:3&at=250&lesson=5',
     endMs: 1400,
@@ -57,6 +84,9 @@ export const lessons: readonly Lesson[] = [
       'S2 voted twice in term 1 and forgot an entry that it had acknowledged. A server that lost its disk must join as a new member with a new id (§3.8).',
   },
   {
+    id: '6',
+    hasRule: true,
+    moments: [],
     title: 'Why a read needs a majority',
     link: '#seed=1&servers=3&script=0:timeout:1,400:split:1,500:timeout:2,750:propose:2,1000:read:1,1000:read:2&at=350&lesson=6',
     endMs: 1500,
@@ -67,6 +97,9 @@ export const lessons: readonly Lesson[] = [
       'The answer would miss x=1, a write that has already completed. A leader first confirms with a round of heartbeats that a majority still follows it (§6.4).',
   },
   {
+    id: '7',
+    hasRule: true,
+    moments: [],
     title: 'Why pre-vote',
     link: '#seed=1&servers=3&script=0:timeout:1,500:split:3,2200:heal&prevote=1&at=450&lesson=7',
     endMs: 2700,
@@ -76,6 +109,9 @@ export const lessons: readonly Lesson[] = [
       'S3 raises its term at every timeout, and on its return that term deposes a healthy leader. With pre-vote, a server raises its term only after a majority has offered to vote for it (§9.6).',
   },
   {
+    id: '8',
+    hasRule: true,
+    moments: [],
     title: 'Why snapshots are sent',
     link: '#seed=1&servers=3&script=0:timeout:1,400:crash:3,450:propose:1,500:propose:1,550:propose:1,900:snapshot:1,1000:restart:3&at=350&lesson=8',
     endMs: 1700,
@@ -85,6 +121,9 @@ export const lessons: readonly Lesson[] = [
       'The next append names the entry before it, and the follower must check that entry. The snapshot has replaced the entry, so the snapshot supplies its index and term (§5.1).',
   },
   {
+    id: '9',
+    hasRule: true,
+    moments: [],
     title: 'Why members change one at a time',
     link: '#seed=1&servers=3&script=0:timeout:1,400:add,420:add,1200:promote:4&at=350&lesson=9',
     endMs: 1700,
@@ -94,6 +133,9 @@ export const lessons: readonly Lesson[] = [
       'Servers switch at different moments. Two of the old three and three of the new five could elect separate leaders. With one change at a time, old and new majorities always overlap (§4.1).',
   },
   {
+    id: '10',
+    hasRule: true,
+    moments: [],
     title: "Why a leader may not commit an old term's entry",
     link: '#seed=1&servers=5&script=0:hold,0:timeout:1,400:split:1:2,400:propose:1,600:crash:1,600:timeout:5,750:split:5,800:crash:5,900:heal,900:cut:1:4,900:restart:1,950:timeout:1,1150:timeout:1,1510:cut:1:3,1700:crash:1,1800:heal,1800:restart:5,1850:timeout:5,2050:timeout:5&at=350&lesson=10',
     endMs: 2900,

@@ -1,4 +1,5 @@
 /** A run as the fragment of a link, such as `#seed=1&servers=3&script=0:timeout:1,500:crash:1&at=600`. */
+import { type Rule, ruleNames } from './rules.js'
 
 export const stepMs = 10
 export const serversMin = 3
@@ -6,6 +7,10 @@ export const serversMax = 9
 /** Going back replays the run from its start. These two limits keep a replay quick. */
 export const runMaxMs = 120_000
 export const actionsMax = 500
+/** Above the length of `actionsMax` of the longest actions. */
+const linkCharactersMax = 65_536
+/** The form of a lesson's or a challenge's id. */
+export const idForm = /^[a-z0-9][a-z0-9-]{0,39}$/
 
 /** How many numbers follow each verb. They name servers, except that `drop`, `delay` and `double` take a message's number. */
 const argumentCounts = {
@@ -38,6 +43,8 @@ const argumentCounts = {
 
 export type Verb = keyof typeof argumentCounts
 
+export const verbs = Object.keys(argumentCounts) as readonly Verb[]
+
 export interface Action {
   readonly atMs: number
   readonly verb: Verb
@@ -49,18 +56,30 @@ export interface Settings {
   readonly servers: number
   readonly preVote: boolean
   readonly checkQuorum: boolean
+  /** The rules that are switched off. */
+  readonly off: readonly Rule[]
 }
 
 export interface Link extends Settings {
   /** Sorted by time. */
   readonly script: readonly Action[]
   readonly atMs: number
-  /** The lesson to show beside the run, from 1. Zero in free play. */
-  readonly lesson: number
+  /** The id of the lesson to show beside the run. Empty in free play. */
+  readonly lesson: string
+  /** The id of the challenge that the run attempts, or empty. */
+  readonly challenge: string
+  readonly isPresenting: boolean
+}
+
+/** The part of an address from `#`. A text without `#` is taken to be that part. */
+export function fragmentOf(address: string): string {
+  return address.slice(Math.max(0, address.indexOf('#'))).trim()
 }
 
 /** @throws {RangeError} naming the part of the link that is wrong */
 export function parseLink(fragment: string): Link {
+  if (fragment.length > linkCharactersMax)
+    throw new RangeError(`link: expected at most ${linkCharactersMax} characters, got ${fragment.length}`)
   const fields = new URLSearchParams(fragment.replace(/^#/, ''))
   const words = (fields.get('script') ?? '').split(',').filter((word) => word !== '')
   if (words.length > actionsMax) throw new RangeError(`script: expected at most ${actionsMax} actions, got ${words.length}`)
@@ -69,28 +88,57 @@ export function parseLink(fragment: string): Link {
     servers: integer('servers', fields.get('servers') ?? '5', serversMin, serversMax),
     preVote: integer('prevote', fields.get('prevote') ?? '0', 0, 1) === 1,
     checkQuorum: integer('checkquorum', fields.get('checkquorum') ?? '0', 0, 1) === 1,
+    off: parseRules(fields.get('off') ?? ''),
     script: words.map(parseAction).sort((a, b) => a.atMs - b.atMs),
     atMs: time('at', fields.get('at') ?? '0'),
-    lesson: integer('lesson', fields.get('lesson') ?? '0', 0, 10),
+    lesson: id('lesson', fields.get('lesson') ?? ''),
+    challenge: id('challenge', fields.get('challenge') ?? ''),
+    isPresenting: integer('present', fields.get('present') ?? '0', 0, 1) === 1,
   }
 }
 
 export function formatLink(link: Link): string {
-  const script = link.script.map(({ atMs, verb, args }) => [atMs, verb, ...args].join(':')).join(',')
-  const optional = { prevote: Number(link.preVote), checkquorum: Number(link.checkQuorum), at: link.atMs, lesson: link.lesson }
-  const rest = Object.entries(optional).map(([name, value]) => (value === 0 ? '' : `&${name}=${value}`))
-  return `#seed=${link.seed}&servers=${link.servers}&script=${script}${rest.join('')}`
+  const { seed, servers, ...settings } = settingFields(link)
+  const numbers = Object.entries({ ...settings, at: `${link.atMs}` }).filter(([, value]) => value !== '0')
+  const view = Object.entries({ lesson: link.lesson, challenge: link.challenge, present: link.isPresenting ? '1' : '' })
+  const rest = [...numbers, ...view].map(([name, value]) => (value === '' ? '' : `&${name}=${value}`))
+  return `#seed=${seed}&servers=${servers}&script=${formatScript(link.script)}${rest.join('')}`
+}
+
+/** The settings as a link spells them. */
+export function settingFields({ seed, servers, preVote, checkQuorum, off }: Settings): Record<string, string> {
+  const [prevote, checkquorum] = [preVote ? '1' : '0', checkQuorum ? '1' : '0']
+  return { seed: `${seed}`, servers: `${servers}`, prevote, checkquorum, off: off.join() }
+}
+
+export function formatScript(script: readonly Action[]): string {
+  return script.map(({ atMs, verb, args }) => [atMs, verb, ...args].join(':')).join()
+}
+
+export function seconds(ms: number): string {
+  return `${(ms / 1000).toFixed(2)} s`
 }
 
 function parseAction(word: string): Action {
   const [at = '', verb = '', ...args] = word.split(':')
   const where = `script, "${word.slice(0, 40)}"`
-  if (!Object.hasOwn(argumentCounts, verb))
-    throw new RangeError(`${where}: expected TIME:VERB with one of ${Object.keys(argumentCounts).join(', ')}`)
+  if (!Object.hasOwn(argumentCounts, verb)) throw new RangeError(`${where}: expected TIME:VERB with one of ${verbs.join(', ')}`)
   const count = argumentCounts[verb as Verb]
   const fits = count === 'some' ? args.length >= 1 && args.length <= serversMax : args.length === count
   if (!fits) throw new RangeError(`${where}: ${verb} takes ${count === 'some' ? `1 to ${serversMax}` : count} number(s)`)
   return { atMs: time(where, at), verb: verb as Verb, args: args.map((arg) => integer(where, arg, 1, 9_999_999)) }
+}
+
+function parseRules(text: string): Rule[] {
+  const words = text.split(',').filter((word) => word !== '')
+  const unknown = words.find((word) => !ruleNames.includes(word as Rule))
+  if (unknown !== undefined) throw new RangeError(`off: expected some of ${ruleNames.join(', ')}, got "${unknown.slice(0, 40)}"`)
+  return ruleNames.filter((rule) => words.includes(rule))
+}
+
+function id(where: string, text: string): string {
+  if (text === '' || idForm.test(text)) return text
+  throw new RangeError(`${where}: expected lower-case letters, digits and hyphens, got "${text.slice(0, 40)}"`)
 }
 
 function time(where: string, text: string): number {

@@ -15,7 +15,8 @@ export class Network {
   readonly flights = new Map<number, Flight>()
   readonly #blocked = new Set<string>()
   readonly #lastDueMs = new Map<string, number>()
-  #sent = 0
+  /** How many messages the run has sent. */
+  sent = 0
 
   send(message: Message, nowMs: number): void {
     const line = lineOf(message.from, message.to)
@@ -25,7 +26,7 @@ export class Network {
     const spacedMs = Math.min((this.#lastDueMs.get(line) ?? 0) + stepMs, nowMs + 2 * latencyMs)
     const dueMs = Math.max(nowMs + latencyMs, spacedMs)
     this.#lastDueMs.set(line, dueMs)
-    const id = ++this.#sent
+    const id = ++this.sent
     this.flights.set(id, { id, message, sentMs: nowMs, dueMs })
   }
 

@@ -1,17 +1,18 @@
 import { type Cell, commonLength, type ServerView } from './server.js'
 
-/** The guarantees of the thesis's figure 3.2. */
+/** The guarantees of the thesis's figure 3.2, and that of its §6.4 for reads. */
 export const properties = {
   'Election Safety': 'A term has at most one leader.',
   'Leader Append-Only': 'A leader only adds to its log.',
   'Log Matching': 'Same index and term: same log up to there.',
   'Leader Completeness': 'Later leaders hold all committed entries.',
   'State Machine Safety': 'All apply the same entry at an index.',
+  'Linearizable Reads': 'A read sees every completed write.',
 }
 
 export type Property = keyof typeof properties
 
-/** Checks the five properties against the whole history of a run. */
+/** Checks the properties against the whole history of a run. The client checks its own reads. */
 export class Safety {
   /** The first violation of each property. */
   readonly broken = new Map<Property, string>()
@@ -32,22 +33,29 @@ export class Safety {
     }
   }
 
+  report(property: Property, how: string): void {
+    if (!this.broken.has(property)) this.broken.set(property, how)
+  }
+
   #checkLeader(was: ServerView, { id, term, log }: ServerView): void {
     const first = this.#leaderOfTerm.get(term) ?? id
     this.#leaderOfTerm.set(term, first)
-    if (first !== id) this.#break('Election Safety', `S${first} and S${id} both won term ${term}.`)
+    if (first !== id) this.report('Election Safety', `S${first} and S${id} both won term ${term}.`)
     const kept = commonLength(was.log, log)
-    if (was.role === 'leader' && kept < was.log.length) this.#break('Leader Append-Only', `S${id} removed its entry ${kept + 1}.`)
+    if (was.role === 'leader' && kept < was.log.length) this.report('Leader Append-Only', `S${id} removed its entry ${kept + 1}.`)
     const held = commonLength(this.#committed, log)
     if (term > (this.#committedInTerm[held] ?? Infinity))
-      this.#break('Leader Completeness', `S${id} leads without committed entry ${held + 1}.`)
+      this.report(
+        'Leader Completeness',
+        `S${id} leads term ${term} without committed entry ${held + 1} (${this.#committed[held]!.text}).`,
+      )
   }
 
   #checkMatching({ log }: ServerView, from: number): void {
     for (let at = from; at < log.length; at++) {
       const name = `entry ${at + 1} of term ${log[at]!.term}`
       const content = `${log[at]!.text} after ${log[at - 1]?.term}`
-      if ((this.#entries.get(name) ?? content) !== content) this.#break('Log Matching', `Two different logs have ${name}.`)
+      if ((this.#entries.get(name) ?? content) !== content) this.report('Log Matching', `Two different logs have ${name}.`)
       this.#entries.set(name, content)
     }
   }
@@ -55,10 +63,14 @@ export class Safety {
   #checkApplied({ id, applied }: ServerView): void {
     const same = commonLength(this.#applied, applied)
     if (same === this.#applied.length) this.#applied = applied
-    else if (same < applied.length) this.#break('State Machine Safety', `S${id} applied a different entry ${same + 1}.`)
+    else if (same < applied.length)
+      this.report(
+        'State Machine Safety',
+        `S${id} applied ${applied[same]!.text} as entry ${same + 1}, and another server applied ${describeOther(this.#applied[same]!, applied[same]!)}.`,
+      )
   }
+}
 
-  #break(property: Property, how: string): void {
-    if (!this.broken.has(property)) this.broken.set(property, how)
-  }
+function describeOther(other: Cell, own: Cell): string {
+  return other.text === own.text ? `that of term ${other.term}` : other.text
 }

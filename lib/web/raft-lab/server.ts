@@ -10,6 +10,7 @@ import {
   type Snapshot,
 } from '../../raft/core/index.js'
 import type { Settings } from './link.js'
+import { rules } from './rules.js'
 
 /** One tick is one step of the lab: election timeouts are 400 to 790 ms, and heartbeats leave every 150 ms. */
 export const electionTick = 40
@@ -20,6 +21,12 @@ export const diskMs = { fast: 10, slow: 300 }
 export interface Cell {
   readonly term: number
   readonly text: string
+}
+
+/** A read whose server may answer once it has applied entry `index`. */
+export interface ConfirmedRead {
+  readonly id: number
+  readonly index: number
 }
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner' | 'joining'
@@ -62,6 +69,8 @@ export class Server {
   writes: { readonly dueMs: number; readonly write: Message }[] = []
   /** Messages that arrived during a pause. */
   inbox: Message[] = []
+  /** The reads that the core has confirmed since the client last looked. */
+  readonly confirmedReads: ConfirmedRead[] = []
   #log: readonly Cell[] = []
   #applied: readonly Cell[] = []
   #readsAnswered = 0
@@ -88,7 +97,7 @@ export class Server {
 
   /** Loses everything that is not on the disk. */
   crash(): void {
-    const { preVote, checkQuorum } = this.#settings
+    const { preVote, checkQuorum, off } = this.#settings
     this.power = 'crashed'
     this.writes = []
     this.inbox = []
@@ -105,6 +114,7 @@ export class Server {
       // One entry in each message, so that a class can follow or drop a single entry.
       maxSizePerMsg: 1,
     })
+    for (const rule of off) rules[rule].override(this.node.raft)
     const { log } = this.node.raft
     this.#applied = cellsOf(this.disk.snapshot())
     this.#log = [...this.#applied, ...log.entriesFrom(log.firstIndex(), Infinity).map(cellOf)]
@@ -135,6 +145,7 @@ export class Server {
       if (snapshot) this.#log = cellsOf(snapshot)
       if (entries[0]) this.#log = [...this.#log.slice(0, entries[0].index - 1), ...entries.map(cellOf)]
       this.#readsAnswered += readStates.length
+      for (const { index, requestCtx } of readStates) this.confirmedReads.push({ id: Number(decoder.decode(requestCtx)), index })
       for (const message of messages) {
         if (message.type === 'MsgStorageAppend') this.writes.push({ dueMs: nowMs + diskMs[this.diskSpeed], write: message })
         else if (message.type === 'MsgStorageApply') this.#apply(message)
@@ -187,6 +198,10 @@ export function cellOf(entry: Entry): Cell {
         .join()
     : decoder.decode(entry.data)
   return { term: entry.term, text: text || 'no-op' }
+}
+
+export function isWrite({ text }: Cell): boolean {
+  return text.startsWith('x=')
 }
 
 /** The length of the longest prefix that two logs share. */

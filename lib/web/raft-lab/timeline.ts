@@ -4,6 +4,8 @@ import { type Action, actionsMax, type Link, runMaxMs, stepMs, type Verb } from 
 
 /** A step ends after this time even if nothing happened, as when all servers are down. */
 const quietMaxMs = 1000
+/** Ends a run that floods its lines. Nine servers that replicate 500 writes for two minutes send a third of this. */
+const messagesMax = 100_000
 
 /** Plays a script. The core cannot undo, so going back replays the run from its start. */
 export class Timeline {
@@ -29,13 +31,18 @@ export class Timeline {
     return this.#script.slice(this.#performed)
   }
 
+  /** Whether the run has reached its limit of time or of messages. */
+  get isOver(): boolean {
+    return this.cluster.nowMs >= runMaxMs || this.cluster.network.sent > messagesMax
+  }
+
   seek(toMs: number): void {
     if (toMs < this.cluster.nowMs) {
       this.cluster = new LabCluster(this.#start)
       this.#performed = 0
     }
     this.#performDue()
-    while (this.cluster.nowMs + stepMs <= Math.min(toMs, runMaxMs)) {
+    while (this.cluster.nowMs + stepMs <= toMs && !this.isOver) {
       this.cluster.step()
       this.#performDue()
     }

@@ -1,38 +1,83 @@
-import { lessons } from '../lessons.js'
-import { stepMs, type Verb } from '../link.js'
+import { seconds, stepMs, type Verb } from '../link.js'
+import { reasonOf } from '../moments.js'
+import { mainRules, ruleNames, rules, switched } from '../rules.js'
 import type { Props } from './player.js'
-import { Button, Choice, Switch, seconds } from './widgets.js'
+import { Button, Choice, Switch } from './widgets.js'
 
-const lessonOptions = [
-  [0, 'Free play (or choose a lesson)'] as const,
-  ...lessons.map(({ title }, at) => [at + 1, `${at + 1}. ${title}`] as const),
-]
 const sizeOptions = [3, 4, 5, 6, 7, 8, 9].map((count) => [count, `${count} servers`] as const)
 const speedOptions = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 4].map((speed) => [speed, `${speed}× speed`] as const)
 
 export function Header({ player }: Props) {
-  const { lesson, servers, seed, preVote, checkQuorum } = player.timeline.link
+  const { servers, seed } = player.timeline.link
   return (
     <header class="row">
       <h1 class="grow">
         <span class="muted">skein</span> Raft lab
       </h1>
+      <LessonChoice player={player} />
       <Choice
-        label="Lesson"
-        value={lesson}
-        options={lessonOptions}
-        onChoose={(number) => player.open(lessons[number - 1]?.link ?? '#seed=1')}
+        label="Challenge"
+        value={player.challenge?.id ?? ''}
+        options={[['', 'Choose a challenge'], ...player.course.challenges.map(({ id, title }) => [id, title] as const)]}
+        onChoose={(id) => player.choose(id === '' ? '#seed=1' : `#challenge=${id}`)}
       />
-      <Choice label="Servers" value={servers} options={sizeOptions} onChoose={(servers) => player.configure({ servers })} />
-      <Switch isOn={preVote} onUse={() => player.configure({ preVote: !preVote })}>
+      <Choice label="Servers" value={servers} options={sizeOptions} onChoose={(servers) => player.renew({ servers })} />
+      <Button onUse={() => player.renew({ seed: (seed + 1) >>> 0 })}>New run</Button>
+      <Button onUse={() => player.copyLink()}>Copy link</Button>
+      <Button onUse={() => player.present()}>Present</Button>
+    </header>
+  )
+}
+
+export function LessonChoice({ player }: Props) {
+  const lessons = player.course.lessons.map(({ id, title }) => [id, /^\d+$/.test(id) ? `${id}. ${title}` : title] as const)
+  return (
+    <Choice
+      label="Lesson"
+      value={player.lesson?.id ?? ''}
+      options={[['', 'Free play (or choose a lesson)'], ...lessons]}
+      onChoose={(id) => player.choose(id === '' ? '#seed=1' : `#lesson=${id}`)}
+    />
+  )
+}
+
+export function ContrastButton({ player }: Props) {
+  const { otherTelling, lesson } = player
+  if (otherTelling === undefined) return null
+  return (
+    <span title={lesson?.rule}>
+      <Button onUse={() => player.contrast()}>{otherTelling.hasRule ? 'Try with the rule' : 'Try without the rule'}</Button>
+    </span>
+  )
+}
+
+export function RuleSwitches({ player }: Props) {
+  const { off, preVote, checkQuorum } = player.timeline.link
+  const isFixed = player.challenge !== undefined
+  const shown = ruleNames.filter(
+    (rule) => mainRules.includes(rule) || off.includes(rule) || rules[rule].title === player.lesson?.rule,
+  )
+  return (
+    <section class="row rules" aria-label="Rules">
+      {shown.map((rule) => (
+        <Switch
+          key={rule}
+          isOn={!off.includes(rule)}
+          isFixed={isFixed}
+          title={`When off: ${rules[rule].without}`}
+          onUse={() => player.configure({ off: switched(off, rule, off.includes(rule) ? 'on' : 'off') })}
+        >
+          <span class={off.includes(rule) ? 'off' : ''}>{rules[rule].title}</span>
+        </Switch>
+      ))}
+      <span class="grow" />
+      <Switch isOn={preVote} isFixed={isFixed} onUse={() => player.configure({ preVote: !preVote })}>
         Pre-vote
       </Switch>
-      <Switch isOn={checkQuorum} onUse={() => player.configure({ checkQuorum: !checkQuorum })}>
+      <Switch isOn={checkQuorum} isFixed={isFixed} onUse={() => player.configure({ checkQuorum: !checkQuorum })}>
         Check quorum
       </Switch>
-      <Button onUse={() => player.configure({ seed: (seed + 1) >>> 0 })}>New run</Button>
-      <Button onUse={() => player.copyLink()}>Copy link</Button>
-    </header>
+    </section>
   )
 }
 
@@ -78,11 +123,13 @@ export function TimeControls({ player }: Props) {
 }
 
 export function ClusterControls({ player }: Props) {
-  const { leader, areTimersHeld } = player.timeline.cluster
+  const { leader, areTimersHeld, violations } = player.timeline.cluster
+  const [violation] = violations
+  const status = leader === undefined ? 'No leader' : `S${leader.id} leads term ${leader.node.raft.term}`
   return (
     <>
-      <h2>
-        <output>{leader === undefined ? 'No leader' : `S${leader.id} leads term ${leader.node.raft.term}`}</output>
+      <h2 class={violation && 'headline'}>
+        <output>{violation ? `${violation.property} is broken. ${reasonOf(violation)}` : status}</output>
       </h2>
       <div class="row">
         <Button onUse={() => player.propose()}>Propose</Button>

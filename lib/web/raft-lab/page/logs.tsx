@@ -1,20 +1,21 @@
 import { useLayoutEffect, useRef } from 'preact/hooks'
+import type { Link } from '../link.js'
 import type { Server } from '../server.js'
 import type { Props } from './player.js'
 import { termColour } from './widgets.js'
 
-const columnsMin = 8
-const columnsMax = 40
+const columns = { working: [8, 40], presenting: [4, 5] } as const
 
 export function Logs({ player }: Props) {
-  const { cluster } = player.timeline
+  const { cluster, link } = player.timeline
+  const [columnsMin, columnsMax] = columns[link.isPresenting ? 'presenting' : 'working']
   const servers = [...cluster.servers.values()]
   const last = Math.max(columnsMin, ...servers.map(({ node }) => node.lastIndex()))
   const indexes = Array.from({ length: last }, (_, at) => at + 1).slice(-columnsMax)
   const scroller = useRef<HTMLDivElement>(null)
   useLayoutEffect(() => scroller.current?.scrollTo(last > columnsMin ? scroller.current.scrollWidth : 0, 0), [last])
   return (
-    <section class="panel logs">
+    <section class="panel logs" style={{ '--rows': servers.length }}>
       <h2>Logs</h2>
       <div class="scroll" ref={scroller}>
         <table>
@@ -26,7 +27,7 @@ export function Logs({ player }: Props) {
                   {index}
                 </th>
               ))}
-              <th scope="col" title="The leader's matchIndex and nextIndex for this server">
+              <th scope="col" class="progress" title="The leader's matchIndex and nextIndex for this server">
                 match/next
               </th>
             </tr>
@@ -37,20 +38,24 @@ export function Logs({ player }: Props) {
               return (
                 <tr key={server.id} class={server.power}>
                   <th scope="row">S{server.id}</th>
-                  {cellsOf(server, indexes)}
-                  <td class="muted">{progress && `${progress.match}/${progress.next}`}</td>
+                  {cellsOf(server, indexes, link)}
+                  <td class="muted progress">{progress && `${progress.match}/${progress.next}`}</td>
                 </tr>
               )
             })}
           </tbody>
         </table>
       </div>
-      <p class="muted hint">Colour and small number: term. Filled, up to the line: committed. Dashed: not on disk yet.</p>
+      <p class="muted hint">
+        {link.isPresenting
+          ? 'Small number: term. Filled: committed.'
+          : 'Colour and small number: term. Filled, up to the line: committed. Dashed: not on disk yet.'}
+      </p>
     </section>
   )
 }
 
-function cellsOf(server: Server, indexes: readonly number[]) {
+function cellsOf(server: Server, indexes: readonly number[], { isPresenting: isShort }: Link) {
   const { log, commit } = server.view()
   const compacted = server.node.raft.log.firstIndex() - 1
   const firstUnwritten = log.length - server.node.raft.log.unstable.length + 1
@@ -73,9 +78,14 @@ function cellsOf(server: Server, indexes: readonly number[]) {
           colSpan={state === 'snapshot' ? index - indexes[0]! + 1 : 1}
         >
           <div class={`entry ${state}`} style={termColour(cell.term)} title={`term ${cell.term}, ${state}`}>
-            {state === 'snapshot' ? state : cell.text} <sub>{cell.term}</sub>
+            {state === 'snapshot' ? state : isShort ? shortened(cell.text) : cell.text} <sub>{cell.term}</sub>
           </div>
         </td>
       )
     })
+}
+
+/** Large type leaves room for five characters in a cell. */
+function shortened(text: string): string {
+  return text.replace('learner ', '(+)').replace('voter ', '+').replace('remove ', '−')
 }

@@ -1,20 +1,29 @@
 import '../../theme.css'
 import './lab.css'
+import './presenting.css'
 import { render } from 'preact'
-import { ClusterControls, Header, ServerControls, TimeControls } from './controls.js'
+import { builtInCourse, type Course } from '../course.js'
+import { ChallengeCard, LessonCard } from './cards.js'
+import { ClusterControls, Header, RuleSwitches, ServerControls, TimeControls } from './controls.js'
 import { Logs } from './logs.js'
 import { Messages, OpenedMessage } from './messages.js'
-import { Lamps, LessonCard, Notes } from './panels.js'
+import { Departures, Lamps, Notes, Requests } from './panels.js'
 import { Player, type Props } from './player.js'
+import { Presenting } from './presenting.js'
 import { Ring } from './ring.js'
 
 function Lab({ player }: Props) {
   return (
     <>
       <Header player={player} />
-      <TimeControls player={player} />
+      <RuleSwitches player={player} />
+      <div class="pinned">
+        <TimeControls player={player} />
+        <Lamps player={player} />
+      </div>
       <main>
         <LessonCard player={player} />
+        <ChallengeCard player={player} />
         <section class="panel stage" aria-label="Cluster">
           <ClusterControls player={player} />
           <div id="ring" />
@@ -24,23 +33,28 @@ function Lab({ player }: Props) {
         <div class="column">
           <ServerControls player={player} />
           <Logs player={player} />
+          <Requests player={player} />
           <Notes player={player} />
         </div>
-        <Lamps player={player} />
         <Messages player={player} />
+        <Departures />
       </main>
       <footer class="muted">
         Keys: <kbd>Space</kbd> play or pause, <kbd>←</kbd> <kbd>→</kbd> step, <kbd>1</kbd>–<kbd>9</kbd> select, <kbd>P</kbd>{' '}
-        propose, <kbd>K</kbd> crash the leader, <kbd>H</kbd> heal, <kbd>F</kbd> fork. Sections (§) refer to Diego Ongaro's thesis,{' '}
-        <cite>Consensus: Bridging Theory and Practice</cite>.
+        propose, <kbd>K</kbd> crash the leader, <kbd>H</kbd> heal, <kbd>F</kbd> fork, <kbd>R</kbd> the lesson's rule, <kbd>M</kbd>{' '}
+        presenting mode. Sections (§) refer to Diego Ongaro's thesis, <cite>Consensus: Bridging Theory and Practice</cite>.
       </footer>
     </>
   )
 }
 
+const courseBlock = document.getElementById('course')
+const course = courseBlock === null ? builtInCourse : (JSON.parse(courseBlock.textContent) as Course)
+
 // The ring is a root of its own, because it alone changes in every frame.
-const player: Player = new Player((part) => {
-  if (part === 'all') render(<Lab player={player} />, document.getElementById('lab')!)
+const player: Player = new Player(course, (part) => {
+  const Page = player.timeline.link.isPresenting ? Presenting : Lab
+  if (part === 'all') render(<Page player={player} />, document.getElementById('lab')!)
   render(<Ring player={player} />, document.getElementById('ring')!)
 })
 
@@ -52,12 +66,30 @@ const shortcuts: Record<string, () => void> = {
   k: () => player.crashLeader(),
   h: () => player.act('heal'),
   f: () => player.fork(),
+  r: () => player.contrast(),
+  m: () => player.present(),
+}
+
+/** A presenter's remote control sends Page Down and Page Up. */
+const presentingShortcuts: Record<string, () => void> = {
+  ...shortcuts,
+  ' ': () => player.next(),
+  arrowright: () => player.next(),
+  pagedown: () => player.next(),
+  arrowleft: () => player.back(),
+  pageup: () => player.back(),
+  escape: () => player.present(),
 }
 
 addEventListener('keydown', (event) => {
+  const { isPresenting } = player.timeline.link
   const controlsUsingKey = event.key === ' ' ? 'select, input, button, summary' : 'select, [type=range], .scroll'
-  if (event.ctrlKey || event.metaKey || event.altKey || (event.target as Element).matches(controlsUsingKey)) return
-  const shortcut = /^[1-9]$/.test(event.key) ? () => player.selectServer(Number(event.key)) : shortcuts[event.key.toLowerCase()]
+  const keys = isPresenting ? presentingShortcuts : shortcuts
+  // After a lesson was chosen, the list has the focus. The remote control must go on with that lesson, not choose another.
+  const isForPresenter = isPresenting && event.key !== ' '
+  if (event.ctrlKey || event.metaKey || event.altKey || (!isForPresenter && (event.target as Element).matches(controlsUsingKey)))
+    return
+  const shortcut = /^[1-9]$/.test(event.key) ? () => player.selectServer(Number(event.key)) : keys[event.key.toLowerCase()]
   if (shortcut === undefined) return
   event.preventDefault()
   shortcut()

@@ -1,8 +1,10 @@
 import type { Message, MessageType } from '../../../raft/core/index.js'
+import { departures } from '../departures.js'
+import { seconds } from '../link.js'
 import type { Flight } from '../network.js'
 import { cellOf } from '../server.js'
 import type { Player, Props } from './player.js'
-import { Button, seconds } from './widgets.js'
+import { Button } from './widgets.js'
 
 /** A server that resumes after a long pause answers hundreds of messages at once. */
 const flightsShown = 100
@@ -28,7 +30,7 @@ const kinds: Partial<Record<MessageType, Kind>> = {
     'Append reply',
     (m) => (m.reject ? `Entry ${m.index} does not match; try ${m.rejectHint}.` : `The log matches up to entry ${m.index}.`),
   ],
-  MsgHeartbeat: ['', 'Heartbeat', (m) => `Resets the election timer. Commit index ${m.commit}.`],
+  MsgHeartbeat: ['', 'Heartbeat', (m) => `Resets the election timer. Commit index ${m.commit}. ${departures.heartbeats}`],
   MsgHeartbeatResp: ['', 'Heartbeat reply', () => 'The sender still follows this leader.'],
   MsgSnap: ['S', 'InstallSnapshot', (m) => `The state up to entry ${m.snapshot?.index} of term ${m.snapshot?.term}.`],
   MsgTimeoutNow: ['T', 'TimeoutNow', () => 'The leader asks its successor to campaign at once.'],

@@ -1,24 +1,11 @@
+import { type Departure, departures, skeinsWay } from '../departures.js'
+import { seconds } from '../link.js'
 import { type Property, properties } from '../safety.js'
 import type { Props } from './player.js'
-import { seconds } from './widgets.js'
 
 /** Older notes come back into view when the user goes back in time. */
 const notesShown = 80
-
-export function LessonCard({ player: { lesson } }: Props) {
-  if (lesson === undefined) return null
-  return (
-    <section class="panel lesson" key={lesson.title}>
-      <p>
-        <strong>{lesson.title}.</strong> {lesson.story}
-      </p>
-      <details>
-        <summary>{lesson.question}</summary>
-        <p>{lesson.answer}</p>
-      </details>
-    </section>
-  )
-}
+const requestsShown = { presenting: 4, working: 8 }
 
 export function Lamps({ player }: Props) {
   const { broken } = player.timeline.cluster.safety
@@ -27,13 +14,13 @@ export function Lamps({ player }: Props) {
       {Object.entries(properties).map(([name, meaning]) => {
         const how = broken.get(name as Property)
         return (
-          <li key={name} class={how ? 'bad' : ''}>
+          <li key={name} class={how ? 'bad' : ''} title={how ?? meaning}>
             <span class="lamp" role="img" aria-label={how ? 'broken' : 'holds'}>
               {how ? '✕' : '✓'}
             </span>
             <span>
               <strong>{name}</strong>
-              <small>{how ?? meaning}</small>
+              <small>{meaning}</small>
             </span>
           </li>
         )
@@ -50,14 +37,50 @@ export function Notes({ player }: Props) {
       <h2>What happened, and why</h2>
       {notes.length === 0 && <p class="muted">All servers start as followers. The arc around each one is its election timer.</p>}
       <ol class="scroll" aria-live={player.isPlaying ? 'off' : 'polite'}>
-        {newestFirst.map(({ atMs, text, section }, age) => (
+        {newestFirst.map(({ atMs, text, section, breach, departure }, age) => (
           <li key={notes.length - age} class={atMs === newestFirst[0]!.atMs ? 'latest' : ''}>
             <small>{seconds(atMs)}</small>
-            <span class={section ? '' : 'action'}>{text}</span>
+            <span class={breach ? 'breach' : section ? '' : 'action'}>{text}</span>
             {section && <cite>§{section}</cite>}
+            {departure && <small class="departure">skein differs here. {departures[departure]}</small>}
           </li>
         ))}
       </ol>
     </section>
+  )
+}
+
+export function Requests({ player }: Props) {
+  const { cluster, link } = player.timeline
+  const { requests } = cluster.client
+  const shown = requests.slice(-requestsShown[link.isPresenting ? 'presenting' : 'working'])
+  const earlier = requests.slice(0, -shown.length).filter(({ state }) => state === 'waiting').length
+  return (
+    <section class="panel client" aria-label="Client">
+      <h2>Client{earlier > 0 && ` (${earlier} more waiting)`}</h2>
+      {shown.length === 0 && <p class="muted">No request yet.</p>}
+      <ul>
+        {shown.map(({ id, server, write, state, answer }) => (
+          <li key={id} class={state}>
+            {write ?? 'read'} → S{server}: <strong>{answer}</strong>
+          </li>
+        ))}
+      </ul>
+    </section>
+  )
+}
+
+export function Departures() {
+  return (
+    <details class="panel departures">
+      <summary>Where skein departs from the thesis</summary>
+      <ul>
+        {Object.entries(departures).map(([name, text]) => (
+          <li key={name}>
+            {skeinsWay[name as Departure]} <span class="muted">{text}</span>
+          </li>
+        ))}
+      </ul>
+    </details>
   )
 }

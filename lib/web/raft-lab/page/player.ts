@@ -1,7 +1,11 @@
-import { type Lesson, lessons } from '../lessons.js'
-import { actionsMax, formatLink, parseLink, runMaxMs, type Settings, type Verb } from '../link.js'
+import type { Challenge } from '../challenges.js'
+import { type Course, resolveLink } from '../course.js'
+import type { Lesson, Telling } from '../lessons.js'
+import { actionsMax, formatLink, type Link, parseLink, runMaxMs, type Settings, stepMs, type Verb } from '../link.js'
+import { latestMoment, type Moment, tellingOf } from '../moments.js'
 import type { Server } from '../server.js'
 import { Timeline } from '../timeline.js'
+import { type Attempt, attemptOf } from './attempt.js'
 
 export interface Props {
   readonly player: Player
@@ -10,6 +14,8 @@ export interface Props {
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 /** A hidden tab gets no frames. The cap keeps the run from jumping ahead when the tab returns. */
 const frameMaxMs = 100
+/** In a run where nothing more happens, one press of Next skips this far. */
+const skipMaxMs = 3000
 
 /** The state of the page: ties a timeline to the browser's frames, address and history. */
 export class Player {
@@ -20,18 +26,57 @@ export class Player {
   notice = ''
   /** The end of the time slider. */
   horizonMs = 0
+  /** After a lesson's run, the presenting mode shows its question (1) and then its answer (2). */
+  epilogue = 0
+  /** The time at which the presenting mode last went on. */
+  previousMomentMs = 0
+  readonly course: Course
   #serverId = 1
   /** Lab time since the last whole step. */
   #partialMs = 0
   #frame = 0
   readonly #draw: (part: 'all' | 'ring') => void
 
-  constructor(draw: (part: 'all' | 'ring') => void) {
+  constructor(course: Course, draw: (part: 'all' | 'ring') => void) {
+    this.course = course
     this.#draw = draw
   }
 
   get lesson(): Lesson | undefined {
-    return lessons[this.timeline.link.lesson - 1]
+    return this.course.lessons.find(({ id }) => id === this.timeline.link.lesson)
+  }
+
+  get telling(): Telling | undefined {
+    return this.lesson && tellingOf(this.lesson, this.timeline.link)
+  }
+
+  get otherTelling(): Telling | undefined {
+    const { lesson } = this
+    return lesson?.contrast && (this.telling === lesson.contrast ? lesson : lesson.contrast)
+  }
+
+  get challenge(): Challenge | undefined {
+    return this.course.challenges.find(({ id }) => id === this.timeline.link.challenge)
+  }
+
+  get attempt(): Attempt | undefined {
+    return this.challenge && attemptOf(this.timeline.link, this.challenge)
+  }
+
+  /** The latest key moment. What happens before a lesson's start is not one. */
+  get moment(): Moment | undefined {
+    const moment = latestMoment(this.timeline.cluster, this.telling)
+    return moment !== undefined && moment.atMs > this.#startMs ? moment : undefined
+  }
+
+  get isFinished(): boolean {
+    const slides = [this.lesson?.question, this.lesson?.answer].filter(Boolean).length
+    return this.timeline.cluster.nowMs >= (this.telling?.endMs ?? Infinity) && this.epilogue === slides
+  }
+
+  get #startMs(): number {
+    const start = this.telling ?? this.lesson ?? this.challenge
+    return start === undefined ? 0 : parseLink(start.link).atMs
   }
 
   get server(): Server {
@@ -50,25 +95,75 @@ export class Player {
     this.notice = ''
     this.messageId = undefined
     try {
-      this.timeline = new Timeline(parseLink(location.hash))
+      this.timeline = new Timeline(resolveLink(location.hash, this.course))
+      const { lesson, challenge } = this.timeline.link
+      if ((lesson !== '' && !this.lesson) || (challenge !== '' && !this.challenge))
+        this.notice = `This lab does not have "${this.lesson ? challenge : lesson || challenge}". A teacher's course needs skein lab --course FILE.`
     } catch (error) {
       if (!(error instanceof RangeError)) throw error
       this.notice = `This link cannot be played. ${error.message}.`
     }
-    this.horizonMs = this.lesson?.endMs ?? Math.min(runMaxMs, (this.timeline.link.script.at(-1)?.atMs ?? 0) + 3000)
+    this.previousMomentMs = this.timeline.cluster.nowMs - stepMs
+    this.horizonMs =
+      (this.telling ?? this.lesson)?.endMs ?? Math.min(runMaxMs, (this.timeline.link.script.at(-1)?.atMs ?? 0) + 3000)
     if (location.hash === '' && !reducedMotion.matches) this.toggle()
     this.#show()
   }
 
-  open(fragment: string): void {
-    history.pushState(null, '', fragment)
-    this.load()
+  /** Opens another run in the same mode. */
+  choose(fragment: string): void {
+    this.#open({ ...resolveLink(fragment, this.course), isPresenting: this.timeline.link.isPresenting })
   }
 
-  /** Replays the script with other rules, or starts an empty run with another size or seed. */
+  /** Replays the script with other rules. If the lesson has a run of its own for those rules, plays that run. */
   configure(change: Partial<Settings>): void {
-    const fresh = 'servers' in change || 'seed' in change ? { script: [], lesson: 0 } : {}
-    this.open(formatLink({ ...this.timeline.link, ...change, ...fresh, atMs: 0 }))
+    const link = { ...this.timeline.link, ...change, atMs: this.#startMs }
+    const other = this.telling && this.otherTelling && parseLink(this.otherTelling.link)
+    if (other && formatLink({ ...link, script: other.script, isPresenting: false }) === formatLink(other)) this.contrast()
+    else this.#open(link)
+  }
+
+  /** Starts an empty run with another size or seed. */
+  renew(change: Partial<Settings>): void {
+    this.#open({ ...this.timeline.link, ...change, script: [], lesson: '', challenge: '', atMs: 0 })
+  }
+
+  /** Starts the lesson again, with its rule switched. */
+  contrast(): void {
+    if (this.otherTelling !== undefined) this.choose(this.otherTelling.link)
+  }
+
+  /** Enters or leaves the presenting mode. */
+  present(): void {
+    const { link } = this.timeline
+    this.#open({ ...link, isPresenting: !link.isPresenting })
+  }
+
+  /** Plays up to the next key moment. A second press skips the rest of the way. */
+  next(): void {
+    const { nowMs } = this.timeline.cluster
+    if (this.isFinished) return
+    this.notice = ''
+    if (!this.isPlaying) this.previousMomentMs = nowMs
+    if (nowMs >= (this.telling?.endMs ?? Infinity)) this.epilogue++
+    else if (!this.isPlaying && !reducedMotion.matches) this.toggle()
+    else {
+      this.#stop()
+      this.#playTo(nowMs + skipMaxMs)
+    }
+    this.save()
+  }
+
+  /** Returns to the previous key moment. */
+  back(): void {
+    if (this.epilogue > 0) this.epilogue--
+    else {
+      this.#stop()
+      this.timeline.seek(Math.max(0, this.timeline.cluster.nowMs - stepMs))
+      this.timeline.seek(this.moment?.atMs ?? this.#startMs)
+      this.previousMomentMs = this.timeline.cluster.nowMs - stepMs
+    }
+    this.save()
   }
 
   toggle(): void {
@@ -97,12 +192,14 @@ export class Player {
   fork(): void {
     this.save()
     this.timeline.fork()
+    this.epilogue = 0
     history.pushState(null, '', formatLink(this.timeline.link))
     this.#tell("Forked: later actions are discarded. The browser's Back button returns to the original run.")
   }
 
   act(verb: Verb, ...args: number[]): void {
     this.notice = ''
+    this.epilogue = 0
     if (this.timeline.upcoming.length > 0) this.fork()
     if (!this.timeline.act(verb, ...args)) this.notice = `A run holds at most ${actionsMax} actions. Go back or start a new run.`
     this.save()
@@ -146,6 +243,11 @@ export class Player {
     history.replaceState(null, '', formatLink(this.timeline.link))
   }
 
+  #open(link: Link): void {
+    history.pushState(null, '', formatLink(link))
+    this.load()
+  }
+
   #requestFrame(lastMs: number): void {
     this.#frame = requestAnimationFrame((frameMs) => {
       this.#requestFrame(frameMs)
@@ -156,20 +258,35 @@ export class Player {
   #advance(byMs: number): void {
     const { cluster } = this.timeline
     const fromMs = cluster.nowMs
-    const endMs = this.lesson !== undefined && fromMs < this.lesson.endMs ? this.lesson.endMs : runMaxMs
-    const toMs = Math.min(endMs, fromMs + this.#partialMs + byMs)
-    this.timeline.seek(toMs)
+    const toMs = fromMs + this.#partialMs + byMs
+    if (this.#playTo(toMs) === 'pause') {
+      this.toggle()
+      return
+    }
     this.#partialMs = toMs - cluster.nowMs
-    if (toMs === runMaxMs) this.notice = `A run ends after ${runMaxMs / 1000} s. Go back or start a new run.`
-    if (toMs === endMs) this.toggle()
-    else if (cluster.nowMs === fromMs) this.#draw('ring')
+    if (cluster.nowMs === fromMs) this.#draw('ring')
     else this.#show()
+  }
+
+  /** Stops early at the end of the lesson or of the run, and while presenting at each key moment. */
+  #playTo(toMs: number): 'pause' | 'go on' {
+    const { timeline, telling } = this
+    const { cluster, link } = timeline
+    const endMs = (telling ?? this.lesson)?.endMs
+    while (cluster.nowMs + stepMs <= toMs && !timeline.isOver) {
+      timeline.seek(cluster.nowMs + stepMs)
+      if (cluster.nowMs === endMs || (link.isPresenting && latestMoment(cluster, telling)?.atMs === cluster.nowMs)) return 'pause'
+    }
+    if (!timeline.isOver) return 'go on'
+    this.notice = `A run ends after ${runMaxMs / 1000} s, or earlier if it floods its lines. Go back or start a new run.`
+    return 'pause'
   }
 
   #stop(): void {
     cancelAnimationFrame(this.#frame)
     this.isPlaying = false
     this.#partialMs = 0
+    this.epilogue = 0
   }
 
   #tell(notice: string): void {

@@ -29,7 +29,7 @@ export function Ring({ player }: Props) {
   }
   return (
     <svg
-      viewBox="-290 -226 580 452"
+      viewBox={player.timeline.link.isPresenting ? '-350 -228 700 440' : '-290 -226 580 452'}
       role="img"
       aria-label={servers.map((server) => `S${server.id}: ${stateOf(server)}`).join(', ')}
       onPointerDown={(event) => {
@@ -74,15 +74,21 @@ function ServerMark({ player, place: { x, y, id, server } }: Props & { place: Pl
   const { electionElapsed, randomizedElectionTimeout, promotable, tracker } = server.node.raft
   const hasTimer = promotable && role !== 'leader' && server.power !== 'crashed' && !player.timeline.cluster.areTimersHeld
   const remaining = Math.max(0, 1 - electionElapsed / randomizedElectionTimeout)
+  const waiting = player.timeline.cluster.client.waitingAt(id).length
   const details = [
     vote !== 0 && `voted S${vote}`,
     server.diskSpeed === 'slow' && (server.writes.length > 0 ? 'writing…' : 'slow disk'),
     server.inbox.length > 0 && `${server.inbox.length} queued`,
+    waiting > 0 && `${waiting} waiting`,
   ].filter(Boolean)
   const side = x < -1 ? -1 : 1
   const labelY = Math.abs(y) > ringRadius * 0.9 ? Math.sign(y) * 26 - 6 : -6
   return (
-    <g class={`server ${role} ${server.power}`} transform={`translate(${x} ${y})`} style={termColour(term)}>
+    <g
+      class={`server ${role} ${server.power}`}
+      transform={`translate(${x} ${y}) scale(${scaleOf(player)})`}
+      style={termColour(term)}
+    >
       <circle class={server === player.server ? 'halo selected' : 'halo'} r={serverRadius + 5} />
       {hasTimer && (
         <circle class="timer" r={serverRadius - 1} pathLength={1} stroke-dasharray={`${remaining} 1`} transform="rotate(-90)" />
@@ -108,7 +114,7 @@ function ServerMark({ player, place: { x, y, id, server } }: Props & { place: Pl
       <g transform={`translate(${side * 45} ${labelY})`} text-anchor={side < 0 ? 'end' : 'start'}>
         <text class="role">{stateOf(server)}</text>
         {details.map((detail, at) => (
-          <text key={detail} class="detail" y={14 + at * 12}>
+          <text key={detail} class="detail" y={15 + at * 14}>
             {detail}
           </text>
         ))}
@@ -122,7 +128,8 @@ function Disc({ player, flight, places }: Props & { flight: Flight; places: read
   const [from, to] = [message.from, message.to].map((end) => places.find((place) => place.id === end))
   if (from === undefined || to === undefined) return null
   const progress = player.motionMs === undefined ? 0.4 : progressOf(flight, player.motionMs)
-  const { x, y } = along(from, to, serverRadius + progress * (distance(from, to) - 2 * serverRadius), 6)
+  const margin = serverRadius * scaleOf(player)
+  const { x, y } = along(from, to, margin + progress * (distance(from, to) - 2 * margin), 6 * scaleOf(player))
   const sign = signOf(message)
   const radius = sign === '' ? 5 : 9
   const tip = (ahead: number, aside: number) =>
@@ -131,7 +138,7 @@ function Disc({ player, flight, places }: Props & { flight: Flight; places: read
   return (
     <g
       class={message.type.endsWith('Resp') ? 'disc reply' : 'disc'}
-      transform={`translate(${x} ${y})`}
+      transform={`translate(${x} ${y}) scale(${scaleOf(player)})`}
       style={termColour(message.term)}
       opacity={isDoomed ? 0.7 * (1 - progress) : 1}
       onPointerDown={(event) => {
@@ -157,6 +164,11 @@ function applyDrag(player: Player, places: readonly Place[], start: Point, end: 
     const areAllCut = crossed.every(([a, b]) => network.isBlocked(a.id, b.id) && network.isBlocked(b.id, a.id))
     for (const [a, b] of crossed) player.act(areAllCut ? 'mend' : 'cut', a.id, b.id)
   }
+}
+
+function scaleOf({ timeline }: Player): number {
+  if (!timeline.link.isPresenting) return 1
+  return timeline.cluster.servers.size > 5 ? 1.2 : 1.45
 }
 
 function pairsOf(places: readonly Place[]): (readonly [Place, Place])[] {

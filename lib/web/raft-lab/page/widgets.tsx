@@ -14,24 +14,34 @@ export function Button({ children, onUse, isOff = false, kind }: Labelled & { is
   )
 }
 
-export function Switch({ children, onUse, isOn }: Labelled & { isOn: boolean }) {
+export function Switch({
+  children,
+  onUse,
+  isOn,
+  isFixed,
+  title,
+}: Labelled & { isOn: boolean; isFixed?: boolean; title?: string }) {
   return (
-    <label>
-      <input type="checkbox" checked={isOn} onChange={onUse} /> {children}
+    <label title={title}>
+      <input type="checkbox" checked={isOn} disabled={isFixed} onChange={onUse} /> {children}
     </label>
   )
 }
 
-interface ChoiceProps {
+interface ChoiceProps<Value> {
   readonly label: string
-  readonly value: number
-  readonly options: readonly (readonly [value: number, text: string])[]
-  readonly onChoose: (value: number) => void
+  readonly value: Value
+  readonly options: readonly (readonly [value: Value, text: string])[]
+  readonly onChoose: (value: Value) => void
 }
 
-export function Choice({ label, value, options, onChoose }: ChoiceProps) {
+export function Choice<Value extends string | number>({ label, value, options, onChoose }: ChoiceProps<Value>) {
   return (
-    <select aria-label={label} value={String(value)} onChange={(event) => onChoose(Number(event.currentTarget.value))}>
+    <select
+      aria-label={label}
+      value={String(value)}
+      onChange={(event) => onChoose(options[event.currentTarget.selectedIndex]![0])}
+    >
       {options.map(([each, text]) => (
         <option key={each} value={String(each)}>
           {text}
@@ -39,10 +49,6 @@ export function Choice({ label, value, options, onChoose }: ChoiceProps) {
       ))}
     </select>
   )
-}
-
-export function seconds(ms: number): string {
-  return `${(ms / 1000).toFixed(2)} s`
 }
 
 /** Steps around the colour wheel by the golden angle, so that neighbouring terms differ clearly. */

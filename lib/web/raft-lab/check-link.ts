@@ -1,0 +1,100 @@
+/** Decides whether a link solves a challenge. The link is replayed, and nothing that it claims is believed. */
+
+import type { Challenge, Goal } from './challenges.js'
+import type { LabCluster } from './cluster.js'
+import { builtInCourse, type Course } from './course.js'
+import { formatScript, fragmentOf, type Link, parseLink, seconds, settingFields, stepMs } from './link.js'
+import { Timeline } from './timeline.js'
+
+export interface LinkVerdict {
+  /** `invalid`: the text is not a link to a known challenge, so nothing was judged. */
+  readonly outcome: 'solved' | 'unsolved' | 'invalid'
+  /** Sentences for the student. They may quote the link and the teacher's file. */
+  readonly reason: string
+  readonly challenge?: { readonly id: string; readonly title: string; readonly actionsMax: number }
+  /** The student's actions, without those of the challenge's opening. */
+  readonly actions?: number
+  /** The time of the run at which the goal was first met. */
+  readonly solvedAtMs?: number
+}
+
+/**
+ * Judges a whole address, or its part from `#`. Never throws for a bad link.
+ * @param challengeId The challenge that was assigned. By default it is the one that the link names.
+ */
+export function checkLink(address: string, course: Course = builtInCourse, challengeId?: string): LinkVerdict {
+  let link: Link
+  try {
+    link = parseLink(fragmentOf(address))
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error
+    return { outcome: 'invalid', reason: `This link cannot be played. ${error.message}.` }
+  }
+  const wanted = challengeId ?? link.challenge
+  const challenge = course.challenges.find(({ id }) => id === wanted)
+  if (challenge !== undefined) return judge(link, challenge)
+  const known = `The challenges are ${course.challenges.map(({ id }) => id).join(', ')}.`
+  const reason =
+    wanted === ''
+      ? `The link names no challenge. Choose one in the lab, solve it, and copy the link. ${known}`
+      : `There is no challenge "${wanted.slice(0, 40)}". A teacher's challenge needs the teacher's file (--course). ${known}`
+  return { outcome: 'invalid', reason }
+}
+
+/** Replays until the goal is met or the challenge's time is over, whatever moment the link shows. */
+export function judge(link: Link, challenge: Challenge): LinkVerdict {
+  const { id, title, actionsMax, withinMs, goal } = challenge
+  const start = parseLink(challenge.link)
+  const facts = { challenge: { id, title, actionsMax }, actions: Math.max(0, link.script.length - start.script.length) }
+  const foul = findFoul(link, start, challenge)
+  if (foul !== undefined) return { outcome: 'unsolved', reason: foul, ...facts }
+  const timeline = new Timeline({ ...link, atMs: start.atMs })
+  const { cluster } = timeline
+  while (!isMet(goal, cluster)) {
+    if (cluster.nowMs >= withinMs || timeline.isOver)
+      return { outcome: 'unsolved', reason: `The goal is not met by ${seconds(cluster.nowMs)}: ${goalText(goal)}.`, ...facts }
+    timeline.seek(cluster.nowMs + stepMs)
+  }
+  const how = (goal.break && cluster.safety.broken.get(goal.break)) ?? `The goal is met: ${goalText(goal)}.`
+  const reason = `Solved at ${seconds(cluster.nowMs)} with ${facts.actions} of ${actionsMax} actions. ${how}`
+  return { outcome: 'solved', reason, ...facts, solvedAtMs: cluster.nowMs }
+}
+
+/** The first way in which the link leaves the terms of the challenge. */
+export function findFoul(link: Link, start: Link, { verbs, actionsMax }: Challenge): string | undefined {
+  const [got, expected] = [settingFields(link), settingFields(start)]
+  for (const [name, value] of Object.entries(expected))
+    if (got[name] !== value) return `The challenge is played with ${name}=${value}, but the link has ${name}=${got[name]}.`
+  const own = link.script.slice(start.script.length)
+  const hasOpening = formatScript(link.script.slice(0, start.script.length)) === formatScript(start.script)
+  if (!hasOpening || own.some(({ atMs }) => atMs < start.atMs))
+    return `The run must keep the challenge's opening, and your actions begin at ${seconds(start.atMs)}.`
+  const forbidden = own.find(({ verb }) => !verbs.includes(verb))
+  if (forbidden !== undefined) return `The challenge does not allow the action "${forbidden.verb}".`
+  if (own.length > actionsMax) return `The link has ${own.length} actions, and the challenge allows ${actionsMax}.`
+  return undefined
+}
+
+export function goalText(goal: Goal): string {
+  const parts = [
+    goal.break && `${goal.break} is broken`,
+    goal.leader && `S${goal.leader} leads`,
+    goal.leaders && `${goal.leaders} servers lead at once`,
+    goal.term && `a server leads term ${goal.term} or a later one`,
+    goal.confirmed && `the client has ${goal.confirmed} confirmed write(s)`,
+    goal.deleted && `${goal.deleted} server(s) have deleted a client's write`,
+  ]
+  return parts.filter(Boolean).join(', and ')
+}
+
+function isMet(goal: Goal, { servers, leader, safety, client, deleters }: LabCluster): boolean {
+  const leaders = [...servers.values()].filter(({ node }) => node.raft.state === 'StateLeader')
+  return (
+    (goal.break === undefined || safety.broken.has(goal.break)) &&
+    (goal.leader === undefined || leader?.id === goal.leader) &&
+    leaders.length >= (goal.leaders ?? 0) &&
+    (leader?.node.raft.term ?? 0) >= (goal.term ?? 0) &&
+    client.confirmedWrites >= (goal.confirmed ?? 0) &&
+    deleters.size >= (goal.deleted ?? 0)
+  )
+}

@@ -1,0 +1,119 @@
+import type { Explanation } from './explain.js'
+import type { Safety } from './safety.js'
+import { type Cell, type ConfirmedRead, commonLength, isWrite, type ServerView } from './server.js'
+
+/** A write with its place in the log. */
+interface Written {
+  readonly index: number
+  readonly text: string
+}
+
+export interface Request {
+  readonly id: number
+  readonly server: number
+  /** Such as `x=1`. Undefined for a read. */
+  readonly write: string | undefined
+  /** The latest write that the client knew to be complete when it sent the request. A read must reflect that write. */
+  readonly known: Written | undefined
+  state: 'waiting' | 'answered' | 'stale' | 'failed'
+  answer: string
+  /** A read is answered once its server has applied this entry. */
+  readIndex?: number
+}
+
+/** The client of a run. It only watches the servers: it sends nothing over the lines, so it never changes the run. */
+export class Client {
+  readonly requests: Request[] = []
+  readonly #safety: Safety
+  readonly #waiting = new Map<number, Set<Request>>()
+  readonly #writes = new Map<string, Request>()
+  readonly #lastApplied = new Map<number, readonly Cell[]>()
+  #known: Written | undefined
+
+  constructor(safety: Safety) {
+    this.#safety = safety
+  }
+
+  get confirmedWrites(): number {
+    return this.requests.filter(({ write, state }) => write !== undefined && state === 'answered').length
+  }
+
+  waitingAt(server: number): Request[] {
+    return [...(this.#waiting.get(server) ?? [])]
+  }
+
+  send(server: number, kind: 'write' | 'read'): Request {
+    const write = kind === 'write' ? `x=${this.#writes.size + 1}` : undefined
+    const request: Request = { id: this.requests.length, server, write, known: this.#known, state: 'waiting', answer: 'waiting' }
+    this.requests.push(request)
+    if (write !== undefined) this.#writes.set(write, request)
+    this.#waiting.set(server, (this.#waiting.get(server) ?? new Set<Request>()).add(request))
+    return request
+  }
+
+  fail(request: Request, answer: string): void {
+    this.#end(request, 'failed', answer)
+  }
+
+  /** The server lost its memory, and with it the client's connection. */
+  abandon(server: number): void {
+    for (const request of this.waitingAt(server)) this.fail(request, request.write ? 'outcome unknown' : 'no answer')
+  }
+
+  /** Ends the requests that a server's decision has settled. */
+  *observe(was: ServerView, now: ServerView, reads: readonly ConfirmedRead[]): Generator<Explanation> {
+    const before = this.#lastApplied.get(now.id) ?? []
+    this.#lastApplied.set(now.id, now.applied)
+    if (!this.#waiting.get(now.id)?.size) return
+    for (const { id, index } of reads) this.requests[id]!.readIndex ??= index
+    if (now.applied !== before) yield* this.#confirmWrites(now, before.length)
+    if (now.applied !== before || reads.length > 0) yield* this.#answerReads(now)
+    if (now.log !== was.log) this.#failDeletedWrites(was, now)
+    if (was.role !== 'leader' || now.role === 'leader') return
+    for (const request of this.waitingAt(now.id))
+      if (request.write === undefined && request.readIndex === undefined) this.fail(request, 'no answer')
+  }
+
+  *#confirmWrites({ id, applied }: ServerView, from: number): Generator<Explanation> {
+    for (let at = from; at < applied.length; at++) {
+      const { text } = applied[at]!
+      const request = this.#writes.get(text)
+      if (request?.server !== id || request.state !== 'waiting') continue
+      this.#end(request, 'answered', 'done')
+      this.#learn({ index: at + 1, text })
+      yield [`S${id} has applied ${text} and confirms the write to the client.`, '3.5', { isKey: true }]
+    }
+  }
+
+  *#answerReads({ id, applied }: ServerView): Generator<Explanation> {
+    for (const request of this.waitingAt(id)) {
+      if ((request.readIndex ?? Infinity) > applied.length) continue
+      const index = applied.findLastIndex(isWrite) + 1
+      const text = applied[index - 1]?.text ?? 'x is unset'
+      const { known } = request
+      const isStale = known !== undefined && applied[known.index - 1]?.text !== known.text
+      this.#end(request, isStale ? 'stale' : 'answered', isStale ? `${text} (stale)` : text)
+      if (isStale) this.#safety.report('Linearizable Reads', `S${id} answered "${text}" after ${known.text} was complete.`)
+      else if (index > 0) this.#learn({ index, text })
+      yield [`S${id} answers the read: ${text}.`, '6.4', { isKey: true }]
+    }
+  }
+
+  /** Another server may still hold the entry and commit it, so the client cannot be told that the write failed. */
+  #failDeletedWrites(was: ServerView, now: ServerView): void {
+    for (const { text } of was.log.slice(commonLength(was.log, now.log))) {
+      const request = this.#writes.get(text)
+      if (request?.server === now.id && request.state === 'waiting') this.fail(request, 'outcome unknown')
+    }
+  }
+
+  #learn(written: Written): void {
+    if (written.index > (this.#known?.index ?? 0)) this.#known = written
+  }
+
+  #end(request: Request, state: Request['state'], answer: string): void {
+    request.state = state
+    request.answer = answer
+    this.#waiting.get(request.server)?.delete(request)
+  }
+}

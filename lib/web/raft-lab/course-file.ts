@@ -1,0 +1,152 @@
+/** Reads a teacher's file of lessons and challenges. The file is data, and each mistake is reported with its line. */
+import { open } from 'node:fs/promises'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import { type Challenge, challengeDefaults, type Goal } from './challenges.js'
+import { judge } from './check-link.js'
+import { builtInCourse, type Course } from './course.js'
+import type { Lesson, Telling } from './lessons.js'
+import { actionsMax, formatLink, fragmentOf, idForm, type Link, parseLink, runMaxMs, serversMax, stepMs, verbs } from './link.js'
+import { ruleNames, rules, switched } from './rules.js'
+import { type Property, properties } from './safety.js'
+import { parseYaml, type YamlValue } from './yaml-value.js'
+
+const fileBytesMax = 256 * 1024
+/** Each challenge is replayed while the file is read. */
+const itemsMax = 100
+/** Longer texts would not fit the presenting mode. */
+const charactersMax = { title: 60, text: 400 }
+
+/**
+ * The built-in lessons and challenges, followed by those of the file.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ */
+export async function readCourse(path: string): Promise<Course> {
+  const chunks: Buffer[] = []
+  try {
+    const file = await open(path)
+    for await (const chunk of file.createReadStream({ end: fileBytesMax })) chunks.push(chunk as Buffer)
+  } catch (cause) {
+    const words = `course: cannot read ${path} (${messageOf(cause)})`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'course', got: path }, { cause })
+  }
+  return parseCourse(Buffer.concat(chunks).toString(), path)
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, whose message begins with `FILE:LINE:` */
+export function parseCourse(text: string, file: string): Course {
+  const refuse = (line: number, why: string): never => {
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${file}:${line}: ${why}`, { option: 'course', got: file })
+  }
+  if (Buffer.byteLength(text) > fileBytesMax) refuse(1, `the file is larger than ${fileBytesMax / 1024} KiB; split the course`)
+  const root = parseYaml(text, refuse).fields(['lessons', 'challenges'])
+  const [lessons, challenges] = [[...builtInCourse.lessons], [...builtInCourse.challenges]]
+  for (const item of root.optional('lessons')?.items(itemsMax) ?? []) lessons.push(readLesson(item, lessons))
+  for (const item of root.optional('challenges')?.items(itemsMax) ?? []) challenges.push(readChallenge(item, challenges))
+  return { lessons, challenges }
+}
+
+function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
+  const { required, optional } = value.fields(['id', 'title', 'story', 'question', 'answer', 'link', 'end', 'rule', 'moments'])
+  const id = readId(required('id'), earlier)
+  const link = { ...readLink(required('link')), lesson: id }
+  const lastMs = Math.max(link.atMs, link.script.at(-1)?.atMs ?? 0)
+  const endMs = readTime(optional('end'), link.atMs + stepMs, runMaxMs) ?? Math.min(runMaxMs, lastMs + 1000)
+  const rule = optional('rule')?.oneOf(ruleNames)
+  const moments = (optional('moments')?.items(itemsMax) ?? []).map((item) => {
+    const moment = item.fields(['at', 'caption', 'rule'])
+    if (rule === undefined) moment.optional('rule')?.refuse('the lesson has no `rule` that could be on or off')
+    return {
+      atMs: readTime(moment.required('at'), link.atMs + stepMs, endMs)!,
+      caption: moment.required('caption').text(charactersMax.text),
+      only: moment.optional('rule')?.oneOf(['on', 'off']),
+    }
+  })
+  const telling = (state: 'on' | 'off'): Telling => ({
+    link: formatLink(rule === undefined ? link : { ...link, off: switched(link.off, rule, state) }),
+    hasRule: state === 'on',
+    story: required('story').text(charactersMax.text),
+    endMs,
+    moments: moments
+      .filter(({ only = state }) => only === state)
+      .sort((a, b) => a.atMs - b.atMs)
+      .map(({ atMs, caption }) => [atMs, caption]),
+  })
+  const startsOff = rule !== undefined && link.off.includes(rule)
+  if (optional('question') === undefined) optional('answer')?.refuse('an answer needs a `question`')
+  return {
+    id,
+    title: required('title').text(charactersMax.title),
+    question: optional('question')?.text(charactersMax.text) ?? '',
+    answer: optional('answer')?.text(charactersMax.text) ?? '',
+    ...telling(startsOff ? 'off' : 'on'),
+    ...(rule !== undefined && { rule: rules[rule].title, contrast: telling(startsOff ? 'on' : 'off') }),
+  }
+}
+
+function readChallenge(value: YamlValue, earlier: readonly Challenge[]): Challenge {
+  const { required, optional } = value.fields([
+    'id',
+    'title',
+    'task',
+    'hint',
+    'link',
+    'actions',
+    'allow',
+    'within',
+    'goal',
+    'solution',
+  ])
+  const start = readLink(required('link'))
+  // The student acts after the opening, whatever moment the teacher's link happened to show.
+  const atMs = Math.max(start.atMs, start.script.at(-1)?.atMs ?? 0)
+  const allowed = optional('allow')?.items(verbs.length)
+  const challenge: Challenge = {
+    id: readId(required('id'), earlier),
+    title: required('title').text(charactersMax.title),
+    task: required('task').text(charactersMax.text),
+    hint: optional('hint')?.text(charactersMax.text) ?? '',
+    link: formatLink({ ...start, atMs }),
+    actionsMax: required('actions').integer(1, actionsMax - start.script.length),
+    verbs: allowed?.map((item) => item.oneOf(verbs)) ?? challengeDefaults.verbs,
+    withinMs: readTime(optional('within'), atMs + stepMs, runMaxMs) ?? Math.min(runMaxMs, atMs + challengeDefaults.withinMs),
+    goal: readGoal(required('goal')),
+  }
+  if (judge({ ...start, atMs }, challenge).outcome === 'solved')
+    required('goal').refuse('the run meets this goal without any action of the student')
+  const solution = optional('solution')
+  const verdict = solution && judge(readLink(solution), challenge)
+  if (verdict?.outcome === 'unsolved') solution!.refuse(`this link does not solve the challenge. ${verdict.reason}`)
+  return challenge
+}
+
+function readGoal(value: YamlValue): Goal {
+  const countsMax = { leader: actionsMax, leaders: serversMax, term: 1000, confirmed: actionsMax, deleted: serversMax }
+  const { optional } = value.fields(['break', ...Object.keys(countsMax)])
+  const conditions = [
+    ['break', optional('break')?.oneOf(Object.keys(properties) as Property[])],
+    ...Object.entries(countsMax).map(([key, max]) => [key, optional(key)?.integer(1, max)]),
+  ].filter(([, wanted]) => wanted !== undefined)
+  if (conditions.length === 0) value.refuse('expected at least one condition, such as `break: Election Safety`')
+  return Object.fromEntries(conditions) as Goal
+}
+
+function readId(value: YamlValue, earlier: readonly { readonly id: string }[]): string {
+  const id = value.text(40)
+  if (!idForm.test(id)) value.refuse('expected lower-case letters, digits and hyphens')
+  if (earlier.some((each) => each.id === id)) value.refuse(`"${id}" is built in or used above; choose another id`)
+  return id
+}
+
+function readLink(value: YamlValue): Link {
+  const text = value.text(fileBytesMax, 'put a link in quotes, because # begins a comment')
+  try {
+    return { ...parseLink(fragmentOf(text)), lesson: '', challenge: '', isPresenting: false }
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error
+    return value.refuse(error.message)
+  }
+}
+
+function readTime(value: YamlValue | undefined, minMs: number, maxMs: number): number | undefined {
+  return value && Math.ceil(value.integer(minMs, maxMs) / stepMs) * stepMs
+}

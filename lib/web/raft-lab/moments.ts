@@ -1,0 +1,52 @@
+/** The key moments of a run, at which the presenting mode pauses, and their captions. */
+import type { LabCluster, Note, Violation } from './cluster.js'
+import { departures } from './departures.js'
+import type { Lesson, Telling } from './lessons.js'
+import { formatLink, type Link, parseLink } from './link.js'
+
+export interface Moment {
+  readonly atMs: number
+  readonly caption: string
+  /** Set if a property broke at this moment. */
+  readonly violation?: Violation
+}
+
+/** More notes of one instant would not fit the caption. */
+const notesMax = 3
+
+/** The telling whose run the link plays. Undefined once the user has changed the run, because the captions would then be false. */
+export function tellingOf(lesson: Lesson, link: Link): Telling | undefined {
+  const runOf = (each: Link) => formatLink({ ...each, atMs: 0, lesson: '', challenge: '', isPresenting: false })
+  return [lesson, lesson.contrast].find((telling) => telling && runOf(parseLink(telling.link)) === runOf(link))
+}
+
+/** The latest key moment up to now. A violation always is one. Without captions of a lesson, the run's own notes serve. */
+export function latestMoment({ nowMs, notes, violations }: LabCluster, telling: Telling | undefined): Moment | undefined {
+  const told = telling?.moments.length ? toldMoment(telling, nowMs) : notedMoment(notes)
+  const violation = violations.find(({ atMs }) => atMs === violations.at(-1)!.atMs)
+  if (violation === undefined || violation.atMs < (told?.atMs ?? 0)) return told
+  return { atMs: violation.atMs, caption: reasonOf(violation), violation }
+}
+
+export function reasonOf({ how, cause }: Violation): string {
+  return cause === undefined ? how : `${how} Cause: ${cause}`
+}
+
+/** The latest departure from the thesis since the previous moment. Repeated stale messages would drown the others, so they are left out. */
+export function departureSince(notes: readonly Note[], sinceMs: number): string | undefined {
+  const note = notes.findLast(({ departure }) => departure !== undefined && departure !== 'staleTerm')
+  return note !== undefined && note.atMs > sinceMs ? departures[note.departure!] : undefined
+}
+
+function toldMoment({ moments }: Telling, nowMs: number): Moment | undefined {
+  const moment = moments.findLast(([atMs]) => atMs <= nowMs)
+  return moment && { atMs: moment[0], caption: moment[1] }
+}
+
+function notedMoment(notes: readonly Note[]): Moment | undefined {
+  const isKey = (note: Note) => note.isKey === true || note.breach !== undefined
+  const atMs = notes.findLast(isKey)?.atMs
+  if (atMs === undefined) return undefined
+  const texts = notes.flatMap((note) => (note.atMs === atMs && isKey(note) ? [note.text] : []))
+  return { atMs, caption: texts.slice(-notesMax).join(' ') }
+}

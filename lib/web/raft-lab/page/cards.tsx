@@ -1,0 +1,61 @@
+import { goalText } from '../check-link.js'
+import { verbs } from '../link.js'
+import { ContrastButton } from './controls.js'
+import type { Props } from './player.js'
+import { Button } from './widgets.js'
+
+export function LessonCard({ player }: Props) {
+  const { lesson, telling } = player
+  if (lesson === undefined) return null
+  return (
+    <section class="panel lesson" key={lesson.id}>
+      <p>
+        <strong>{lesson.title}.</strong> {(telling ?? lesson).story}
+        {telling === undefined && <span class="muted"> (This run differs from the lesson's.)</span>}
+      </p>
+      <div class="row top">
+        {lesson.question !== '' && (
+          <details class="grow">
+            <summary>{lesson.question}</summary>
+            <p>{lesson.answer}</p>
+          </details>
+        )}
+        <ContrastButton player={player} />
+      </div>
+    </section>
+  )
+}
+
+export function ChallengeCard({ player }: Props) {
+  const { challenge, attempt } = player
+  if (challenge === undefined || attempt === undefined) return null
+  const forbidden = verbs.filter((verb) => !challenge.verbs.includes(verb))
+  const limits =
+    forbidden.length > challenge.verbs.length
+      ? `Allowed: ${challenge.verbs.join(', ')}.`
+      : `Not allowed: ${forbidden.join(', ')}.`
+  return (
+    <section class="panel lesson challenge" key={challenge.id}>
+      <div>
+        <p>
+          <strong>{challenge.title}.</strong> {challenge.task}
+        </p>
+        <small>
+          Goal: {goalText(challenge.goal)}, within {challenge.withinMs / 1000} s. {forbidden.length > 0 && limits}
+        </small>
+        {challenge.hint !== '' && (
+          <details>
+            <summary>Hint</summary>
+            <p>{challenge.hint}</p>
+          </details>
+        )}
+      </div>
+      <div class="row top">
+        <p class={`grow verdict ${attempt.state}`} aria-live="polite">
+          {attempt.text}
+        </p>
+        <Button onUse={() => player.choose(`#challenge=${challenge.id}`)}>Start again</Button>
+      </div>
+    </section>
+  )
+}

@@ -1,0 +1,64 @@
+import { seconds } from '../link.js'
+import { departureSince } from '../moments.js'
+import { rules } from '../rules.js'
+import { ContrastButton, LessonChoice } from './controls.js'
+import { Logs } from './logs.js'
+import { Lamps, Requests } from './panels.js'
+import type { Player, Props } from './player.js'
+import { Button } from './widgets.js'
+
+interface Slide {
+  readonly lead?: string
+  readonly text: string
+  readonly isBad?: boolean
+}
+
+/** A caption with more characters gets smaller type. */
+const largeTypeMax = 190
+
+/** One screen for a projector. */
+export function Presenting({ player }: Props) {
+  const { link, cluster } = player.timeline
+  const { lead, text, isBad } = slideOf(player)
+  const departure = player.epilogue === 0 ? departureSince(cluster.notes, player.previousMomentMs) : undefined
+  const off = link.off.map((rule) => rules[rule].title)
+  if (off.length === 0 && player.telling?.hasRule === false) off.push(player.lesson!.rule!)
+  return (
+    <div class="presenting">
+      <header>
+        <LessonChoice player={player} />
+        <ContrastButton player={player} />
+        <Button onUse={() => player.back()}>Back</Button>
+        <Button kind="primary" isOff={player.isFinished} onUse={() => player.next()}>
+          Next
+        </Button>
+        <Button onUse={() => player.present()}>Exit</Button>
+      </header>
+      <section class={`panel caption ${isBad ? 'broken' : ''} ${player.isPlaying ? 'past' : ''}`} aria-label="Caption">
+        <output class={text.length + (departure?.length ?? 0) > largeTypeMax ? 'long' : ''}>
+          {lead && <strong>{lead} </strong>}
+          {text}
+        </output>
+        {departure && <small class="departure">skein differs here. {departure}</small>}
+        {player.notice !== '' && <small role="alert">{player.notice}</small>}
+      </section>
+      <main>
+        <section class="panel stage" aria-label="Cluster">
+          <div id="ring" />
+          <span role="timer">{seconds(link.atMs)}</span>
+          {off.length > 0 && <strong class="off">Off: {off.length > 1 ? `${off.length} rules` : off[0]}</strong>}
+        </section>
+        <Logs player={player} />
+        <Requests player={player} />
+      </main>
+      <Lamps player={player} />
+    </div>
+  )
+}
+
+function slideOf({ epilogue, lesson, telling, challenge, moment }: Player): Slide {
+  if (epilogue === 1) return { lead: 'Question.', text: lesson!.question }
+  if (epilogue === 2) return { lead: 'Answer.', text: lesson!.answer }
+  if (moment?.violation) return { lead: `${moment.violation.property} is broken.`, text: moment.caption, isBad: true }
+  return { text: moment?.caption ?? telling?.story ?? challenge?.task ?? 'All servers start as followers. Press Next.' }
+}
