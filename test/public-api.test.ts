@@ -32,6 +32,7 @@ const exported: Readonly<Record<string, readonly string[]>> = {
     'parseStack',
     'splitWords',
   ],
+  '../lib/docker-api/index.js': ['serveDockerApi'],
   '../lib/coordination/node-cron.js': ['runCoordinator'],
   '../lib/testing/index.js': ['ManualClock', 'TestAuthority', 'testDriver', 'testStorage', 'testTransport'],
   '../lib/raft/index.js': [

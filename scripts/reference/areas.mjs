@@ -35,6 +35,7 @@ export const titles = {
   'skein/raft/core': 'The core of Raft, without I/O',
   'skein/drivers': 'Drivers, which run tasks',
   'skein/compose': 'Reading stack files',
+  'skein/docker-api': 'Docker’s Engine API for a cluster',
   'skein/node-cron': 'A coordinator for node-cron',
   'skein/sim': 'Simulations and the checker of histories',
   'skein/testing': 'Test suites for your own implementations',

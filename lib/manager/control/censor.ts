@@ -2,14 +2,10 @@
 import type { AnyVerb, Result } from '../../contract/control.js'
 import type { Node } from '../../contract/nodes.js'
 import { hasRole, type Principal } from '../../contract/principal.js'
+import { hiddenValue, isPrivateLabel } from '../../model/hidden.js'
 import { namespaceOf } from '../../model/namespace.js'
 import type { View } from '../../store/view.js'
 import { reservationsOf } from './present.js'
-
-/** Stands for the value of a variable, or of a header that a route sends to its tasks. */
-const hidden = '(hidden)'
-/** Traefik's labels that hold the hashes of passwords, or the values of such headers. */
-const privateLabel = /^traefik\.http\.middlewares\.[^.]+\.(?:(?:basic|digest)auth\.users|headers\.customrequestheaders)\b/i
 
 type Cut = (node: Node) => Node
 
@@ -49,8 +45,8 @@ export function withoutValues(value: unknown, field?: string): unknown {
   if (Array.isArray(value)) return value.map((item) => withoutValues(item))
   if (typeof value !== 'object' || value === null || value instanceof Date || value instanceof Uint8Array) return value
   const shown = (name: string, inner: unknown): unknown =>
-    field === 'env' || field === 'requestHeaders' || (field === 'task' && name === 'payload') || privateLabel.test(name)
-      ? hidden
+    field === 'env' || field === 'requestHeaders' || (field === 'task' && name === 'payload') || isPrivateLabel(name)
+      ? hiddenValue
       : withoutValues(inner, name)
   return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, shown(name, inner)]))
 }

@@ -1,0 +1,81 @@
+/** The parameter `filters` of lists. Terms are joined by AND and the values of a term by OR, except those of labels. Pure. */
+import { badRequest } from './errors.js'
+import { compilePattern } from './pattern.js'
+
+/** Each test passes if the client did not send its term. */
+export class Filters<Term extends string = string> {
+  readonly #terms = new Map<string, readonly string[]>()
+  readonly #patterns = new Map<string, readonly ((text: string) => boolean)[]>()
+
+  /**
+   * Go's clients send `{"name":{"web":true}}`, and others `{"name":["web"]}`.
+   * @throws {DockerError} 400 for malformed JSON and for a term that is not `known`
+   */
+  constructor(text: string, known: readonly Term[]) {
+    for (const [term, given] of Object.entries(termsIn(text))) {
+      if (!known.includes(term as Term)) throw badRequest(`invalid filter '${term}'`)
+      this.#terms.set(term, valuesIn(given))
+    }
+  }
+
+  values(term: Term): readonly string[] {
+    return this.#terms.get(term) ?? []
+  }
+
+  some(term: Term, holds: (value: string) => boolean): boolean {
+    const values = this.values(term)
+    return values.length === 0 || values.some(holds)
+  }
+
+  exact(term: Term, ...texts: readonly string[]): boolean {
+    return this.some(term, (value) => texts.includes(value))
+  }
+
+  prefix(term: Term, text: string): boolean {
+    return this.some(term, (value) => text.startsWith(value))
+  }
+
+  /** The values are regular expressions, as for the names of networks and containers. @throws {DockerError} 400 */
+  pattern(term: Term, ...texts: readonly string[]): boolean {
+    const patterns = this.#patterns.get(term) ?? this.values(term).map(compilePattern)
+    this.#patterns.set(term, patterns)
+    return patterns.length === 0 || patterns.some((matches) => texts.some(matches))
+  }
+
+  /** Each value is `key` or `key=value`, and all must hold. */
+  labels(term: Term, labels: Readonly<Record<string, string>>): boolean {
+    return this.values(term).every((value) => {
+      const at = value.indexOf('=')
+      return at < 0 ? Object.hasOwn(labels, value) : labels[value.slice(0, at)] === value.slice(at + 1)
+    })
+  }
+
+  /** Undefined without the term. @throws {DockerError} 400 */
+  flag(term: Term): boolean | undefined {
+    const [value, ...more] = this.values(term)
+    if (value === undefined) return undefined
+    if (more.length === 0 && /^(?:true|false|1|0)$/.test(value)) return value === 'true' || value === '1'
+    throw badRequest(`invalid filter '${term}=[${this.values(term).join(' ')}]'`)
+  }
+}
+
+const malformed = 'invalid filter: expected JSON such as {"name":["web"]}'
+
+function termsIn(text: string): object {
+  try {
+    const terms: unknown = JSON.parse(text || '{}') ?? {}
+    if (typeof terms === 'object' && terms !== null && !Array.isArray(terms)) return terms
+  } catch {
+    // The refusal below covers malformed JSON too.
+  }
+  throw badRequest(malformed)
+}
+
+function valuesIn(given: unknown): readonly string[] {
+  if (given === null) return []
+  if (Array.isArray(given)) {
+    if (given.every((value) => typeof value === 'string')) return given
+  } else if (typeof given === 'object' && Object.values(given).every((value) => typeof value === 'boolean'))
+    return Object.keys(given)
+  throw badRequest(malformed)
+}
