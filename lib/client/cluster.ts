@@ -96,7 +96,10 @@ export function clusterOver(
     clusterStatus: (o) => call('status', {}, o, { name: 'clusterStatus' }),
     invite: (role, o) => call('invite', { role }, o),
     tokens: { rotate: (role, o) => call('tokens.rotate', { role }, o) },
-    ca: { show: (o) => call('ca.show', {}, o), rotate: (o) => call('ca.rotate', {}, o) },
+    ca: {
+      show: (o) => call('ca.show', o?.certificates ? { certificates: true } : {}, o, { own: ['certificates'] }),
+      rotate: (o) => call('ca.rotate', {}, o),
+    },
     backup: (o) => backup(caller, o),
   }
   return withWorkflows(plain, clock, logger)

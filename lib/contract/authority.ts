@@ -19,6 +19,8 @@ export interface CertificateAuthority {
     readonly state: 'trusted' | 'retired'
     /** When the root expires. */
     readonly notAfter: Date
+    /** As PEM, only with the option `certificates`. */
+    readonly certificate?: string
   }[]
   /** During a rotation, the live nodes that still use a certificate from the old root. */
   readonly waitingFor: readonly string[]
@@ -33,7 +35,7 @@ export interface Tokens {
 
 export interface Authority {
   /** Lists the root certificates, the state of a rotation, and the certificates of routes. */
-  show(o?: Call): Promise<CertificateAuthority>
+  show(o?: Call & { readonly certificates?: boolean }): Promise<CertificateAuthority>
   /**
    * Creates a new root certificate. Nodes renew automatically, and the old root is retired once all live nodes have renewed. The
    * manager join string (or founding token) and all operator clients, including this client, lose access at once. Get the new
@@ -66,8 +68,9 @@ export const authorityVerbs = {
     level: 1,
     token: 'replaced',
   }),
+  /** Releases before 0.5.0 refuse `certificates` with ERR_SKEIN_INVALID_OPTION. */
   'ca.show': verb({
-    params: nothing,
+    params: v.strictObject({ certificates: v.exactOptional(v.literal(true)) }),
     result: returns<CertificateAuthority>(),
     effect: 'read',
     stale: 'marked',

@@ -19,7 +19,11 @@ function scalar<T>(type: string, zero: T, holds: (value: unknown) => boolean): R
 export const string = scalar<string>('string', '', (value) => typeof value === 'string')
 export const boolean = scalar<boolean>('bool', false, (value) => typeof value === 'boolean')
 export const integer = scalar<number>('int64', 0, (value) => Number.isInteger(value) && Math.abs(Number(value)) <= 2 ** 63)
-export const unsigned = scalar<number>('uint64', 0, (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 2 ** 64)
+export const unsigned = scalar<number>(
+  'uint64',
+  0,
+  (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 2 ** 64,
+)
 export const float = scalar<number>('float32', 0, Number.isFinite)
 
 /** A `[]byte`, which travels as base64. */

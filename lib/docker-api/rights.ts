@@ -1,12 +1,11 @@
 /** What the server's connection may see. The cluster refuses what it may not do. */
 import { isOneOf } from '../base/errors.js'
-import type { AccessKey } from '../contract/access.js'
 import type { Cluster } from '../contract/cluster.js'
 import { hiddenValue, isPrivateLabel } from '../model/hidden.js'
 
 export interface Rights {
-  /** Undefined for a join string and for a peer's directory. */
-  readonly key: AccessKey | undefined
+  /** True for an access key that reaches one namespace. Asking for what it may not have would fill the audit trail. */
+  readonly isConfined: boolean
   /** False for a viewer, which gets no values of variables and no data of configs. */
   readonly seesValues: boolean
 }
@@ -21,7 +20,10 @@ export function rightsOf(cluster: Cluster): () => Promise<Rights> {
       if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_PRECONDITION'])) return undefined
       throw error
     })
-    known = { key, seesValues: key === undefined || key.role === 'deployer' || key.role === 'admin' }
+    known = {
+      isConfined: key?.reach === 'namespace',
+      seesValues: key === undefined || key.role === 'deployer' || key.role === 'admin',
+    }
     return known
   }
 }

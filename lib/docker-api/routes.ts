@@ -1,10 +1,24 @@
 /** Every noun of the API, in the order in which paths are tried. */
+import { distributionRoutes } from './distribution.js'
+import { eventRoutes } from './events.js'
+import { networkRoutes } from './networks.js'
+import { nodeRoutes } from './nodes.js'
+import { payloadRoutes } from './payloads.js'
 import type { ApiWorld, Route } from './route.js'
+import { swarmRoutes } from './swarm.js'
 import { systemRoutes } from './system.js'
+import { unsupportedRoutes } from './unsupported.js'
 
 const nouns: readonly ((world: ApiWorld) => readonly Route[])[] = [
   systemRoutes,
+  swarmRoutes,
+  nodeRoutes,
+  payloadRoutes,
+  networkRoutes,
+  eventRoutes,
+  distributionRoutes,
   // The refusals match whole families of paths, so they come last.
+  unsupportedRoutes,
 ]
 
 export function allRoutes(world: ApiWorld): readonly Route[] {

@@ -670,7 +670,7 @@ export class Manager {
       invite: (role) => this.invite(role),
       managerAddresses: () => addressesFor(this.managers(), o.node),
       rotateToken: (role, requestId) => this.#join.rotateToken(role, requestId),
-      authority: () => this.#join.describe(),
+      authority: (o) => this.#join.describe(o),
       rotateRoot: (requestId) => this.#join.rotateRoot(requestId),
       sealSecret: (id, data) => sealSecret(id, data, o),
       openSecret: (secret) => openSecret(secret, o),

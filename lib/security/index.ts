@@ -16,6 +16,7 @@ export {
   readCertificate,
   type Subject,
   serialBytes,
+  toPem,
   type Validity,
 } from './certificate.js'
 export { openKeyring, withNextKeyring } from './cluster-keys.js'

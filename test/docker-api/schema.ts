@@ -56,11 +56,9 @@ export function departuresFrom(name: string, value: unknown): readonly string[] 
 
 function flattened(schema: Schema): Schema {
   const referred = schema.$ref === undefined ? [] : [definition?.definitions[schema.$ref.split('/').at(-1) ?? ''] ?? {}]
-  return [...[...referred, ...(schema.allOf ?? [])].map(flattened), schema].reduce((all, part) => ({
-    ...all,
-    ...part,
-    ...((all.properties ?? part.properties) && { properties: { ...all.properties, ...part.properties } }),
-  }))
+  const parts = [...[...referred, ...(schema.allOf ?? [])].map(flattened), schema]
+  const fields = parts.flatMap(({ properties = {} }) => Object.entries(properties))
+  return Object.assign({}, ...parts, fields.length > 0 && { properties: Object.fromEntries(fields) })
 }
 
 function check(given: Schema, value: unknown, path: string): readonly string[] {

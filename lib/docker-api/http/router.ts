@@ -15,7 +15,8 @@ export function routerOf(routes: readonly Route[]): (method: string, url: string
     return { route, form: new RegExp(`^${source}/?$`) }
   })
   return (method, url) => {
-    const [, major, minor = '0', path = '', search = ''] = /^(?:\/v(\d+)(?:\.(\d+))?[\d.]*(?=\/))?([^?]*)\??(.*)$/s.exec(url) ?? []
+    const [, major, minor = '0', path = '', search = ''] =
+      /^(?:\/v(\d+)(?:\.(\d+))?[\d.]*(?=\/))?([^?]*)\??(.*)$/s.exec(url) ?? []
     const asked = `${method} ${path}`
     for (const { route, form } of table) {
       const found = form.exec(asked)

@@ -18,10 +18,10 @@ export function clusterHandlers(
       await once(context, () => world.rotateToken(role, context.requestId))
       return world.invite(role)
     },
-    'ca.show': async (_, { principal }) => {
+    'ca.show': async (params, { principal }) => {
       const home = homeOf(principal)
       const routes = world.routeCertificates().filter((each) => home === undefined || namespaceOf(each) === home)
-      return { ...world.authority(), ...(routes.length > 0 && { routes }) }
+      return { ...world.authority(params), ...(routes.length > 0 && { routes }) }
     },
     'ca.rotate': async (_, context) => {
       await once(context, () => world.rotateRoot(context.requestId))

@@ -93,7 +93,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld {
   /** This manager's own address comes first. */
   managerAddresses(): readonly string[]
   rotateToken(role: NodeRole, requestId: string): Promise<void>
-  authority(): CertificateAuthority
+  authority(o?: { readonly certificates?: boolean }): CertificateAuthority
   rotateRoot(requestId: string): Promise<void>
   /** Encrypts a secret's value so that only managers can read it. */
   sealSecret(id: string, data: Uint8Array): Uint8Array

@@ -37,6 +37,7 @@ import {
   rotationStep,
   type Subject,
   type TokenRole,
+  toPem,
   trustOf,
   withNextKeyring,
 } from '../../security/index.js'
@@ -221,13 +222,14 @@ export class JoinServer implements JoinApi {
   }
 
   /** Describes the root certificates for `ca.show`. */
-  describe(): CertificateAuthority {
+  describe({ certificates = false } = {}): CertificateAuthority {
     const { access } = this.#cluster()
     const step = rotationStep(access, this.#world.store.view().nodes())
     const roots = access.roots.map(({ certificate, state }) => ({
       digest: digestOf(certificate),
       state,
       notAfter: new Date(readCertificate(certificate).notAfterMs),
+      ...(certificates && { certificate: toPem(certificate) }),
     }))
     return { roots, waitingFor: step.type === 'waiting' ? step.nodes : [] }
   }

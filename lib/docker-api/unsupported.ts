@@ -1,0 +1,82 @@
+/** The paths that skein does not serve, each with the command to use instead. */
+import { DockerError, unsupported } from './errors.js'
+import { json, type Route, route } from './route.js'
+
+const onEngine = "use the socket of a node's own engine"
+
+/** For these, the status and the beginning of the text are those of an engine that is a swarm's manager. */
+const ofSwarm: readonly (readonly [pattern: string, status: number, words: string])[] = [
+  ['POST /swarm/init', 503, 'This node is already part of a swarm. To found another cluster, use `skein up` on a new directory.'],
+  [
+    'POST /swarm/join',
+    503,
+    'This node is already part of a swarm. To add a host, run `skein up --join` there with the string from `skein invite worker`.',
+  ],
+  [
+    'POST /swarm/leave',
+    503,
+    "A node cannot leave through Docker's API. Stop its peer with `skein down`, then use `skein node rm`.",
+  ],
+  ['POST /swarm/unlock', 409, 'swarm is not locked. A peer with a passphrase starts with SKEIN_PASSPHRASE; see `skein unlock`.'],
+]
+
+const refused: readonly (readonly [patterns: string, what: string, instead: string])[] = [
+  [
+    'POST /swarm/update',
+    "changes of the swarm's settings",
+    'use `skein token rotate`, `skein ca rotate`, or `skein lock` in place of autolock',
+  ],
+  ['GET /swarm/unlockkey', 'unlock keys', "`skein lock` seals a peer's keys with a passphrase"],
+  ['POST /containers/create', 'containers outside services', 'use `docker service create`, `skein run` or `skein job run`'],
+  ['POST /containers/prune', 'pruning', 'skein removes the containers of ended tasks itself; see `skein task ls`'],
+  [
+    '* /containers/{id}/archive, GET /containers/{id}/export',
+    'copying files',
+    'use `skein task exec` with tar, or `skein volume export`',
+  ],
+  ['* /containers/{id}/attach, GET /containers/{id}/attach/ws', 'attaching', 'use `docker exec` or `skein task exec`'],
+  ['GET /containers/{id}/top, GET /containers/{id}/changes', 'this view of a container', 'use `skein task exec` or `skein top`'],
+  [
+    'POST /containers/{name}, DELETE /containers/{name}',
+    'changes of single containers',
+    'change their service with `skein service update`, `skein service restart` or `skein service scale`',
+  ],
+  [
+    'POST /build, POST /build/{name}, POST /session, POST /grpc, POST /commit',
+    'builds',
+    'use `skein deploy` with `build:` in the stack file, or build on an engine and use `skein image push`',
+  ],
+  [
+    '* /images/{name}',
+    'images',
+    'nodes pull what their tasks need; use `skein image push`, `skein image ls` or `skein image rm`',
+  ],
+  ['POST /auth', 'logins', 'use `skein registry login`'],
+  [
+    '* /volumes, * /volumes/{name}',
+    'volumes',
+    'a service creates those that it mounts; use `skein volume ls` or `skein volume rm`',
+  ],
+  [
+    'POST /networks/{id}/connect, POST /networks/{id}/disconnect',
+    'connecting single containers',
+    'use `docker service update --network-add` or `skein service update`',
+  ],
+  ['* /plugins/{name}', 'plugins', `${onEngine}, which \`skein node ls\` lists`],
+  ['GET /system/df', 'the use of disks', 'use `skein volume ls` and `skein image ls`'],
+]
+
+export function unsupportedRoutes(): readonly Route[] {
+  const refusal = (pattern: string, error: () => DockerError): Route => route(pattern, () => Promise.reject(error()))
+  return [
+    // `docker inspect NAME` tries each kind of object in turn, and only a 404 lets it go on.
+    refusal('GET /images/{name}/json', () => new DockerError(404, 'No such image; `skein image ls` lists those of the cluster')),
+    refusal('GET /volumes/{name}', () => new DockerError(404, 'no such volume; `skein volume ls` lists those of the cluster')),
+    refusal('GET /plugins/{name}/json', () => new DockerError(404, 'plugin not found')),
+    route('GET /plugins', async () => json([])),
+    ...ofSwarm.map(([pattern, status, words]) => refusal(pattern, () => new DockerError(status, words))),
+    ...refused.flatMap(([patterns, what, instead]) =>
+      patterns.split(', ').map((pattern) => refusal(pattern, () => unsupported(what, instead))),
+    ),
+  ]
+}
