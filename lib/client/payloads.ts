@@ -23,7 +23,7 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
       },
       list: async (filter = {}, o) => await call('secrets.list', { filter: filterOf('secrets.list', filter) }, o),
       async update(ref, change, o) {
-        refuseUnknown('secrets.update', change, ['labels'], [...shownKeys, 'name', 'data'])
+        refuseUnknown('secrets.update', change, ['labels'], [...shownKeys, 'name', 'data', 'note'])
         return await call('secrets.update', { ref, labels: change.labels }, o)
       },
       remove: async (ref, o) => void (await call('secrets.remove', { ref }, o)),
@@ -33,7 +33,7 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
       get: (ref, o) => call('configs.get', { ref }, o),
       list: async (filter = {}, o) => await call('configs.list', { filter: filterOf('configs.list', filter) }, o),
       async update(ref, change, o) {
-        refuseUnknown('configs.update', change, ['labels'], [...shownKeys, 'name', 'data'])
+        refuseUnknown('configs.update', change, ['labels'], [...shownKeys, 'name', 'data', 'note'])
         return await call('configs.update', { ref, labels: change.labels }, o)
       },
       remove: async (ref, o) => void (await call('configs.remove', { ref }, o)),
@@ -46,7 +46,7 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_OPTION
  */
 function newPayload(kind: PayloadKind, spec: PayloadSpec): Params<'secrets.create'> {
-  refuseUnknown(`${kind}s.create`, spec, ['name', 'data', 'labels'], shownKeys)
-  const { name, data, labels = {} } = spec
-  return { name, data: checkPayload(kind, toBytes(data)), labels }
+  refuseUnknown(`${kind}s.create`, spec, ['name', 'data', 'labels', 'note'], shownKeys)
+  const { name, data, labels = {}, note } = spec
+  return { name, data: checkPayload(kind, toBytes(data)), labels, ...(note !== undefined && { note }) }
 }

@@ -74,8 +74,8 @@ export function servicesOver(calls: Calls): PlainCalls['services'] {
     replace: (ref, spec, version, o) =>
       changed(o, () =>
         writing(spec, o, (sent) =>
-          call('services.replace', { ref, spec: sent, version, ...(o?.takeFrom && { takeFrom: o.takeFrom }) }, o, {
-            own: ['wait', 'takeFrom'],
+          call('services.replace', { ref, spec: sent, version, ...(o?.takeFrom && { takeFrom: o.takeFrom }), ...(o?.acceptMissingImage && { acceptMissingImage: true }) }, o, {
+            own: ['wait', 'takeFrom', 'acceptMissingImage'],
           }),
         ),
       ),

@@ -15,6 +15,8 @@ export interface Network extends Meta {
   readonly name: string
   /** Your own notes, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
+  /** The note that was given at creation. */
+  readonly note?: string
   /** The settings of the network in each node's container engine. */
   readonly engine?: EngineNetwork
 }
@@ -26,6 +28,8 @@ export interface NetworkSpec {
   readonly engine?: EngineNetwork
   /** Your own notes, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>>
+  /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. It needs cluster level 5. */
+  readonly note?: string
 }
 
 export interface Networks {
@@ -127,7 +131,7 @@ export type FetchDispatcher = RequestInit extends { dispatcher?: infer Dispatche
 /** @internal */
 export const networkVerbs = {
   'networks.create': verb({
-    params: v.strictObject({ name: v.string(), labels, engine: v.optional(v.unknown()) }),
+    params: v.strictObject({ name: v.string(), labels, engine: v.optional(v.unknown()), note: v.exactOptional(v.string()) }),
     result: returns<Network>(),
     effect: 'write',
     access: 'operators',

@@ -12,6 +12,8 @@ export interface Secret extends Meta {
   readonly name: string
   /** Your own notes, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
+  /** The note that was given at creation. */
+  readonly note?: string
 }
 
 /** A new secret or config. */
@@ -22,6 +24,8 @@ export interface PayloadSpec {
   readonly data: Uint8Array | string
   /** Your own notes, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>>
+  /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. It needs cluster level 5. */
+  readonly note?: string
 }
 
 export type SecretSpec = PayloadSpec
@@ -58,6 +62,8 @@ export interface Config extends Meta {
   readonly name: string
   /** Your own notes, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
+  /** The note that was given at creation. */
+  readonly note?: string
   /** The size of the data. */
   readonly sizeBytes: number
 }
@@ -92,7 +98,7 @@ export interface Configs {
   remove(ref: string, o?: Call): Promise<void>
 }
 
-const newPayload = v.strictObject({ name: v.string(), data: bytes, labels })
+const newPayload = v.strictObject({ name: v.string(), data: bytes, labels, note: v.exactOptional(v.string()) })
 
 /** @internal */
 export const payloadVerbs = {

@@ -22,6 +22,8 @@ export interface ReplaceOptions extends WaitingCall {
    * ended (ERR_SKEIN_PRECONDITION). It needs cluster level 5.
    */
   readonly takeFrom?: readonly string[]
+  /** Writes the spec even if neither a registry nor a node has its new image. Its tasks then fail. Default false. */
+  readonly acceptMissingImage?: boolean
 }
 
 export interface ServiceLogOptions extends LogSearchOptions {
@@ -184,7 +186,7 @@ export const serviceVerbs = {
     isList: true,
   }),
   'services.replace': verb({
-    params: v.strictObject({ ref, spec, version: count, takeFrom: v.optional(v.array(ref)) }),
+    params: v.strictObject({ ref, spec, version: count, takeFrom: v.optional(v.array(ref)), acceptMissingImage: v.optional(v.boolean()) }),
     result: returns<Service>(),
     effect: 'write',
     access: 'operators',

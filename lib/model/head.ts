@@ -6,6 +6,8 @@ export interface NamedHead extends InNamespace {
   /** Never changes. */
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
+  /** See `object-note`. Never changes. */
+  readonly note?: string
   readonly createdAtMs: number
   readonly updatedAtMs: number
   readonly version: number

@@ -141,6 +141,11 @@ export interface ServiceSpec {
   readonly name: string
   /** Your own notes on the service, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>>
+  /**
+   * Up to 262,144 characters that a client keeps with this version of the spec. skein never reads them, and a change replaces no
+   * task. Viewers can read the note, so it must hold no secret.
+   */
+  readonly note?: string
   /** What each task of the service runs. */
   readonly task: TaskTemplate
   /**
@@ -280,9 +285,9 @@ export interface Ensured {
   readonly replicas: number
 }
 
-/** True if the specs differ, but only in their labels, replicas or `autoscale`. */
+/** True if the specs differ, but only in their labels, note, replicas or `autoscale`. */
 export function isScaledOrRelabelled(was: ServiceSpec, spec: ServiceSpec): boolean {
-  const rest = ({ labels: _labels, mode: _mode, autoscale: _autoscale, ...others }: ServiceSpec) => others
+  const rest = ({ labels: _labels, note: _note, mode: _mode, autoscale: _autoscale, ...others }: ServiceSpec) => others
   return !isDeepStrictEqual(was, spec) && isDeepStrictEqual(rest(was), rest(spec))
 }
 

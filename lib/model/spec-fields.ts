@@ -17,6 +17,7 @@ import { hostForm, pathForm, type Route } from './http-route.js'
 import { replicasMax } from './mode.js'
 import { type BindMount, type FilesMount, type Mount, type TmpfsMount, type VolumeMount, volumeWords } from './mount.js'
 import { networkNamesSchema } from './network.js'
+import { serviceNoteSchema } from './object-note.js'
 import { type Dependency, defaultDependency, dependencyConditions, type PreDeploy } from './order.js'
 import { type FileAccess, payloadNameSchema } from './payload.js'
 import { defaultDrainMs, type Port } from './port.js'
@@ -597,6 +598,7 @@ const restart = {
 export const specFields = {
   name: { level: 1, change: 'keep', tenant: true, isRequired: true, schema: nameSchema },
   labels: { level: 1, change: 'keep', tenant: true, schema: anything(), default: {} },
+  note: { level: 5, change: 'keep', tenant: true, schema: serviceNoteSchema },
   // A port may be a short form that stands for several, so `resolvePorts` checks the items.
   ports: { level: 3, change: 'ports', tenant: true, schema: listOf(anything(), portsMax, 'ports'), fields: port },
   routes: { level: 3, change: 'ports', tenant: true, schema: (each: Schema) => listOf(each, 100, 'routes'), fields: route },

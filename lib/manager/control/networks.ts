@@ -4,6 +4,7 @@ import type { Network, networkVerbs } from '../../contract/networks.js'
 import { checkLabels } from '../../model/check-node.js'
 import { inNamespace, type Sight } from '../../model/namespace.js'
 import { checkEngineNetwork, checkNetworkName } from '../../model/network.js'
+import { checkedNote } from '../../model/object-note.js'
 import { findNetwork } from '../../store/index.js'
 import type { View } from '../../store/view.js'
 import { within } from '../../store/within.js'
@@ -22,7 +23,7 @@ type NetworkVerb = keyof typeof networkVerbs
 export function networkHandlers({ view, submit, once }: NetworkHandlersWorld): Handlers<NetworkVerb> {
   const shown = (ref: string, sight: Sight): Network => presentNetwork(view(), findNetwork(within(view(), sight), ref))
   return {
-    'networks.create': async ({ name, labels, engine }, context) => {
+    'networks.create': async ({ name, labels, engine, note }, context) => {
       const id = idFrom(context.requestId)
       checkNetworkName(name)
       checkLabels(labels)
@@ -35,6 +36,7 @@ export function networkHandlers({ view, submit, once }: NetworkHandlersWorld): H
             labels,
             ...inNamespace(context.namespace),
             ...(engine !== undefined && { engine: checkEngineNetwork(engine) }),
+            ...checkedNote(note),
           },
         ],
         context,

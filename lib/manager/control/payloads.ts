@@ -9,6 +9,7 @@ import type { Config, ConfigWithData, payloadVerbs, Secret } from '../../contrac
 import { checkLabels } from '../../model/check-node.js'
 import type { Config as ConfigRecord } from '../../model/config.js'
 import { inNamespace, type Sight } from '../../model/namespace.js'
+import { checkedNote } from '../../model/object-note.js'
 import { checkPayload, checkPayloadName, type PayloadKind } from '../../model/payload.js'
 import type { Secret as SecretRecord } from '../../model/secret.js'
 import { findConfig, findSecret } from '../../store/index.js'
@@ -36,9 +37,9 @@ export function payloadHandlers({ view, submit, once, seal, open }: PayloadHandl
   return {
     'secrets.create': async (params, context) => {
       const id = idFrom(context.requestId)
-      const { name, labels, data } = checked('secret', params)
+      const { data, ...head } = checked('secret', params)
       await submit(
-        [{ op: 'secret.create', id, name, labels, sealed: seal(id, data), ...inNamespace(context.namespace) }],
+        [{ op: 'secret.create', id, ...head, sealed: seal(id, data), ...inNamespace(context.namespace) }],
         context,
       )
       return presentSecret(secretOf(id, context))
@@ -88,12 +89,12 @@ export function payloadHandlers({ view, submit, once, seal, open }: PayloadHandl
 type NewPayload = Params<'secrets.create'>
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE */
-function checked(kind: PayloadKind, { name, labels, data }: NewPayload): NewPayload {
-  return { name: checkPayloadName(name), labels: checkLabels(labels), data: checkPayload(kind, data) }
+function checked(kind: PayloadKind, { name, labels, data, note }: NewPayload): NewPayload {
+  return { name: checkPayloadName(name), labels: checkLabels(labels), data: checkPayload(kind, data), ...checkedNote(note) }
 }
 
 /** Omits the value, even in encrypted form. */
-function presentSecret({ id, name, labels, version, createdAtMs, updatedAtMs, namespace }: SecretRecord): Secret {
+function presentSecret({ id, name, labels, version, createdAtMs, updatedAtMs, namespace, note }: SecretRecord): Secret {
   return {
     id,
     name,
@@ -102,12 +103,13 @@ function presentSecret({ id, name, labels, version, createdAtMs, updatedAtMs, na
     createdAt: new Date(createdAtMs),
     updatedAt: new Date(updatedAtMs),
     ...inNamespace(namespace),
+    ...(note !== undefined && { note }),
   }
 }
 
-function presentConfig({ id, name, labels, data, version, createdAtMs, updatedAtMs, namespace }: ConfigRecord): Config {
+function presentConfig({ id, name, labels, data, version, createdAtMs, updatedAtMs, namespace, note }: ConfigRecord): Config {
   const dates = { createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs), ...inNamespace(namespace) }
-  return { id, name, labels, sizeBytes: data.length, version, ...dates }
+  return { id, name, labels, sizeBytes: data.length, version, ...dates, ...(note !== undefined && { note }) }
 }
 
 function presentWhole(config: ConfigRecord): ConfigWithData {

@@ -210,7 +210,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
 /** The default network has no timestamps and uses the cluster's founding time. */
 export function presentNetwork(
   view: View,
-  { id, name, labels, version, createdAtMs, updatedAtMs, engine, namespace }: NetworkRecord,
+  { id, name, labels, version, createdAtMs, updatedAtMs, engine, namespace, note }: NetworkRecord,
 ): Network {
   const foundedMs = view.cluster?.createdAtMs ?? 0
   return {
@@ -219,6 +219,7 @@ export function presentNetwork(
     labels,
     version,
     ...(engine && { engine }),
+    ...(note !== undefined && { note }),
     ...inNamespace(namespace),
     createdAt: new Date(createdAtMs || foundedMs),
     updatedAt: new Date(updatedAtMs || foundedMs),

@@ -20,6 +20,7 @@ import { decide } from '../../store/nouns/service/decide.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import { within } from '../../store/within.js'
+import type { PinCall } from '../engines/pin-image.js'
 import type { PreparedSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
@@ -33,7 +34,7 @@ export interface ServiceHandlersWorld extends Writer {
   readonly store: Store
   readonly trafficOf?: TrafficOf | undefined
   readonly silence?: () => LiveFacts['isSilent']
-  prepare(service: string, spec: ServiceSpec, context: CallContext): Promise<PreparedSpec>
+  prepare(service: string, spec: ServiceSpec, context: CallContext & PinCall): Promise<PreparedSpec>
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
 }
@@ -78,11 +79,11 @@ export function serviceHandlers({
       const isSilent = silence?.()
       return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each, isSilent)))
     },
-    'services.replace': async ({ ref, spec: given, version, takeFrom = [] }, context) => {
+    'services.replace': async ({ ref, spec: given, version, takeFrom = [], acceptMissingImage }, context) => {
       await pauseIfLarge(given)
       const record = find(ref, context)
       checkName(record, given)
-      const { spec, adopted } = await prepare(record.id, newServiceSpec(given, record.spec), context)
+      const { spec, adopted } = await prepare(record.id, newServiceSpec(given, record.spec), { ...context, acceptMissingImage })
       await pauseIfLarge(spec)
       refuseUpdateOverBudget(view(), record, spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }

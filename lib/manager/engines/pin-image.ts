@@ -35,7 +35,7 @@ const registryMs = { nothing: 20_000, pulled: 5_000, homemade: 1_500 }
 /** The rest of a call's deadline is left for writing the spec. */
 const shareOfDeadline = 0.8
 
-type PinCall = Pick<CallContext, 'namespace' | 'deadlineMs'>
+export type PinCall = Pick<CallContext, 'namespace' | 'deadlineMs'> & { readonly acceptMissingImage?: boolean | undefined }
 
 export async function pinImage(world: ImageWorld, given: ServiceSpec, call: PinCall): Promise<ServiceSpec> {
   return (await findImagePin(world, given, call)).spec
@@ -48,7 +48,7 @@ export async function pinImage(world: ImageWorld, given: ServiceSpec, call: PinC
 export async function findImagePin(
   world: ImageWorld,
   spec: ServiceSpec,
-  { namespace, deadlineMs }: PinCall,
+  { namespace, deadlineMs, acceptMissingImage }: PinCall,
 ): Promise<{ readonly spec: ServiceSpec; readonly warning?: string }> {
   const { engines, store, clock } = world
   const { localImage: _void, ...task } = spec.task
@@ -87,7 +87,7 @@ export async function findImagePin(
   if (answer?.type === 'found' || (answer === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
   const why =
     answer === undefined ? 'no engine answers' : refusalWords(registry, answer, store.view().registry(registry, namespace))
-  if (pin === undefined && was !== undefined && isPinned(was))
+  if (pin === undefined && was !== undefined && isPinned(was) && !acceptMissingImage)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, { what: 'image' })
   const digest = pin?.image?.split('@')[1]
   const holders = Object.entries(pin?.localImage?.ids ?? {}).flatMap(([node, id]) => (id === '' ? [] : node))

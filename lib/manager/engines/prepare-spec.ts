@@ -9,7 +9,7 @@ import type { ControlWorld } from '../control/world.js'
 import { certificateWorld, refuseBadCertificates } from '../http/certificates.js'
 import { refuseBadUsers } from '../http/users.js'
 import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
-import { type ImageWorld, pinImage } from './pin-image.js'
+import { type ImageWorld, type PinCall, pinImage } from './pin-image.js'
 
 export interface PreparedSpec {
   readonly spec: ServiceSpec
@@ -21,7 +21,7 @@ export async function prepareSpec(
   world: ImageWorld & Pick<ControlWorld, 'clock'>,
   service: string,
   given: ServiceSpec,
-  head: CallContext,
+  head: CallContext & PinCall,
 ): Promise<PreparedSpec> {
   const view = world.store.view()
   refuseUnsent(given.task)

@@ -11,7 +11,7 @@ export function changedFields(from: unknown, to: unknown, path = ''): readonly F
     return keys.flatMap((key) => changedFields(before.get(key), after.get(key), path === '' ? key : `${path}.${key}`))
   }
   const type = from === undefined ? 'added' : to === undefined ? 'removed' : 'changed'
-  if (/^(?:task|preDeploy)\.env\./.test(path)) return [{ path, type }]
+  if (path === 'note' || /^(?:task|preDeploy)\.env\./.test(path)) return [{ path, type }]
   return [{ path, type, ...(from !== undefined && { from }), ...(to !== undefined && { to }) }]
 }
 

@@ -9,6 +9,7 @@ import {
   type Network,
   networksOfClusterMax,
 } from '../../../model/network.js'
+import { needOfNote } from '../../../model/object-note.js'
 import { objectionsToNetwork, refuseObjections } from '../../../model/wall.js'
 import { anything, optional, type Reader, record, string } from '../../../wire/decode.js'
 import { mergeLabels } from '../../labels.js'
@@ -27,9 +28,10 @@ export const networkOps = {
         labels: record(string),
         engine: optional(record(anything) as Reader<EngineNetwork>),
         namespace: optional(string),
+        note: optional(string),
       },
     },
-    (draft, { id, name, labels, engine, namespace }) => {
+    (draft, { id, name, labels, engine, namespace, note }) => {
       const { tables } = draft
       checkNamespace(tables, namespace)
       if (tables.network(id) !== undefined)
@@ -51,6 +53,7 @@ export const networkOps = {
         name,
         labels: mergeLabels({}, labels),
         ...(engine && { engine }),
+        ...(note !== undefined && { note }),
         ...inNamespace(namespace),
         createdAtMs: draft.atMs,
         updatedAtMs: draft.atMs,
@@ -58,7 +61,7 @@ export const networkOps = {
       }
       draft.write({ kind: 'network', key: id, record })
     },
-    (op) => needOfNamespace(op) ?? needOfEngine(op),
+    (op) => needOfNamespace(op) ?? needOfNote(op) ?? needOfEngine(op),
   ),
   /** Refused while a service's spec uses the network. */
   'network.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {

@@ -2,6 +2,7 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { inNamespace } from '../../../model/namespace.js'
+import { needOfNote } from '../../../model/object-note.js'
 import { checkPayload, checkPayloadName, type PayloadHead, type PayloadKind } from '../../../model/payload.js'
 import { checkSealed } from '../../../model/secret.js'
 import { bytes, optional, record, string } from '../../../wire/decode.js'
@@ -13,15 +14,18 @@ import { labelBytes } from '../namespace/demand.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { refuseOverQuota } from '../namespace/quotas.js'
 
+const named = { id: string, name: string, labels: record(string) }
+const optionals = { namespace: optional(string), note: optional(string) }
+
 export const payloadOps = {
   /** The leader sealed the value for this id, so the log never holds the plaintext. */
   'secret.create': operation(
-    { level: 1, fields: { id: string, name: string, labels: record(string), sealed: bytes, namespace: optional(string) } },
+    { level: 1, fields: { ...named, sealed: bytes, ...optionals } },
     (draft, op) => {
       const { id, name, labels, ...rest } = newHead(draft, 'secret', op, op.sealed)
       draft.write({ kind: 'secret', key: id, record: { id, name, labels, sealed: checkSealed(op.sealed), ...rest } })
     },
-    needOfNamespace,
+    (op) => needOfNamespace(op) ?? needOfNote(op),
   ),
   /** Only labels may change. A null value removes a label. */
   'secret.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
@@ -34,12 +38,12 @@ export const payloadOps = {
     draft.write({ kind: 'secret', key: id, record: undefined })
   }),
   'config.create': operation(
-    { level: 1, fields: { id: string, name: string, labels: record(string), data: bytes, namespace: optional(string) } },
+    { level: 1, fields: { ...named, data: bytes, ...optionals } },
     (draft, op) => {
       const { id, name, labels, ...rest } = newHead(draft, 'config', op, op.data)
       draft.write({ kind: 'config', key: id, record: { id, name, labels, data: checkPayload('config', op.data), ...rest } })
     },
-    needOfNamespace,
+    (op) => needOfNamespace(op) ?? needOfNote(op),
   ),
   /** Only labels may change. A null value removes a label. */
   'config.update': operation({ level: 1, fields: { id: string, labels: record(labelChange) } }, (draft, { id, labels }) => {
@@ -56,7 +60,7 @@ export const payloadOps = {
 function newHead(
   { tables, atMs, version }: Draft,
   kind: PayloadKind,
-  { id, name, labels, namespace }: Pick<PayloadHead, 'id' | 'name' | 'labels' | 'namespace'>,
+  { id, name, labels, namespace, note }: Pick<PayloadHead, 'id' | 'name' | 'labels' | 'namespace' | 'note'>,
   value: Uint8Array,
 ): PayloadHead {
   checkNamespace(tables, namespace)
@@ -69,7 +73,7 @@ function newHead(
   const subject = `${kind} ${name}`
   refuseOverQuota(tables, namespace, `${kind}s`, { subject, more: 1 })
   refuseOverQuota(tables, namespace, `${kind}Bytes`, { subject, more: value.length + labelBytes(labels) })
-  return { id, name, labels: mergeLabels({}, labels), createdAtMs: atMs, updatedAtMs: atMs, version, ...inNamespace(namespace) }
+  return { id, name, labels: mergeLabels({}, labels), createdAtMs: atMs, updatedAtMs: atMs, version, ...inNamespace(namespace), ...(note !== undefined && { note }) }
 }
 
 function relabelled<Payload extends PayloadHead>(

@@ -74,5 +74,5 @@ function rolloutDetail({ specVersion, phase, reason, rollback }: Rollout): strin
 }
 
 function changedFields({ task: oldTask, ...was }: ServiceSpec, { task, ...now }: ServiceSpec): readonly string[] {
-  return [...changedKeys(oldTask, task).map((key) => `task.${key}`), ...changedKeys(was, now)]
+  return [...changedKeys(oldTask, task).map((key) => `task.${key}`), ...changedKeys(was, now).filter((key) => key !== 'note')]
 }

@@ -1,0 +1,22 @@
+/** A note is text that a client keeps with an object. skein stores the text and never reads it. Notes need level 5. */
+import { check, text } from './validate.js'
+
+/** A service stores up to seven copies of its spec, and each of them has a note. */
+const serviceNoteCharsMax = 262_144
+/** Every list of secrets, configs or networks carries all their notes. */
+const headNoteCharsMax = 8_192
+
+const noteOf = (charsMax: number) => text(new RegExp(`^[^]{1,${charsMax}}$`), `text of 1 to ${charsMax} characters`)
+
+/** @internal */
+export const serviceNoteSchema = noteOf(serviceNoteCharsMax)
+const headNoteSchema = noteOf(headNoteCharsMax)
+
+/** The note of a new secret, config or network, ready to be spread. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+export function checkedNote(note: string | undefined): { readonly note: string } | undefined {
+  return note === undefined ? undefined : { note: check(headNoteSchema, note, 'note') }
+}
+
+export function needOfNote({ name, note }: { readonly name: string; readonly note?: string }) {
+  return note === undefined ? undefined : { what: `note of ${name}`, level: 5 }
+}
