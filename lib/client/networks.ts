@@ -9,7 +9,11 @@ export function networksOver({ call }: Calls): Networks {
     async create(spec: NetworkSpec, o) {
       refuseUnknown('networks.create', spec, ['name', 'labels', 'engine', 'note'], shownKeys)
       const { name, labels = {}, engine, note } = spec
-      return await call('networks.create', { name, labels, ...(engine !== undefined && { engine }), ...(note !== undefined && { note }) }, o)
+      return await call(
+        'networks.create',
+        { name, labels, ...(engine !== undefined && { engine }), ...(note !== undefined && { note }) },
+        o,
+      )
     },
     get: (ref, o) => call('networks.get', { ref }, o),
     list: async (filter = {}, o) => await call('networks.list', { filter: filterOf('networks.list', filter) }, o),

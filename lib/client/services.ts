@@ -74,9 +74,20 @@ export function servicesOver(calls: Calls): PlainCalls['services'] {
     replace: (ref, spec, version, o) =>
       changed(o, () =>
         writing(spec, o, (sent) =>
-          call('services.replace', { ref, spec: sent, version, ...(o?.takeFrom && { takeFrom: o.takeFrom }), ...(o?.acceptMissingImage && { acceptMissingImage: true }) }, o, {
-            own: ['wait', 'takeFrom', 'acceptMissingImage'],
-          }),
+          call(
+            'services.replace',
+            {
+              ref,
+              spec: sent,
+              version,
+              ...(o?.takeFrom && { takeFrom: o.takeFrom }),
+              ...(o?.acceptMissingImage && { acceptMissingImage: true }),
+            },
+            o,
+            {
+              own: ['wait', 'takeFrom', 'acceptMissingImage'],
+            },
+          ),
         ),
       ),
     scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting), 'scale'),

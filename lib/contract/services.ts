@@ -186,7 +186,13 @@ export const serviceVerbs = {
     isList: true,
   }),
   'services.replace': verb({
-    params: v.strictObject({ ref, spec, version: count, takeFrom: v.optional(v.array(ref)), acceptMissingImage: v.optional(v.boolean()) }),
+    params: v.strictObject({
+      ref,
+      spec,
+      version: count,
+      takeFrom: v.optional(v.array(ref)),
+      acceptMissingImage: v.optional(v.boolean()),
+    }),
     result: returns<Service>(),
     effect: 'write',
     access: 'operators',

@@ -5,14 +5,18 @@ import { networkRoutes } from './networks.js'
 import { nodeRoutes } from './nodes.js'
 import { payloadRoutes } from './payloads.js'
 import type { ApiWorld, Route } from './route.js'
+import { serviceRoutes } from './services.js'
 import { swarmRoutes } from './swarm.js'
 import { systemRoutes } from './system.js'
+import { taskRoutes } from './tasks.js'
 import { unsupportedRoutes } from './unsupported.js'
 
 const nouns: readonly ((world: ApiWorld) => readonly Route[])[] = [
   systemRoutes,
   swarmRoutes,
   nodeRoutes,
+  serviceRoutes,
+  taskRoutes,
   payloadRoutes,
   networkRoutes,
   eventRoutes,

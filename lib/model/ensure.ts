@@ -68,7 +68,10 @@ function shapesOf(stored: ServiceSpec): readonly string[] {
 /** A digest of everything except the number of replicas. Digests are stored, so this function must not change. */
 function shapeOf(spec: ServiceSpec): string {
   const task = { ...spec.task, image: spec.task.image?.replace(/:latest$/, ''), localImage: undefined }
-  const text = JSON.stringify({ ...spec, note: undefined, task, mode: givenReplicas(spec) === undefined ? spec.mode : undefined }, sortKeys)
+  const text = JSON.stringify(
+    { ...spec, note: undefined, task, mode: givenReplicas(spec) === undefined ? spec.mode : undefined },
+    sortKeys,
+  )
   return createHash('sha256').update(text).digest('base64url').slice(0, 16)
 }
 

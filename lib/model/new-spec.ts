@@ -72,7 +72,7 @@ function configMeaning(use: string | ConfigUse): string {
   return JSON.stringify([config, target.replace(/^\//, ''), uid, gid, mode])
 }
 
-function constraintMeaning(text: string): string {
+export function constraintMeaning(text: string): string {
   const [constraint] = readConstraints([text])
   return typeof constraint === 'object' ? JSON.stringify([constraint.attribute, constraint.equal, constraint.value]) : text
 }

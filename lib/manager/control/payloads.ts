@@ -38,10 +38,7 @@ export function payloadHandlers({ view, submit, once, seal, open }: PayloadHandl
     'secrets.create': async (params, context) => {
       const id = idFrom(context.requestId)
       const { data, ...head } = checked('secret', params)
-      await submit(
-        [{ op: 'secret.create', id, ...head, sealed: seal(id, data), ...inNamespace(context.namespace) }],
-        context,
-      )
+      await submit([{ op: 'secret.create', id, ...head, sealed: seal(id, data), ...inNamespace(context.namespace) }], context)
       return presentSecret(secretOf(id, context))
     },
     'secrets.get': async ({ ref }, context) => presentSecret(secretOf(ref, context)),

@@ -73,7 +73,16 @@ function newHead(
   const subject = `${kind} ${name}`
   refuseOverQuota(tables, namespace, `${kind}s`, { subject, more: 1 })
   refuseOverQuota(tables, namespace, `${kind}Bytes`, { subject, more: value.length + labelBytes(labels) })
-  return { id, name, labels: mergeLabels({}, labels), createdAtMs: atMs, updatedAtMs: atMs, version, ...inNamespace(namespace), ...(note !== undefined && { note }) }
+  return {
+    id,
+    name,
+    labels: mergeLabels({}, labels),
+    createdAtMs: atMs,
+    updatedAtMs: atMs,
+    version,
+    ...inNamespace(namespace),
+    ...(note !== undefined && { note }),
+  }
 }
 
 function relabelled<Payload extends PayloadHead>(

@@ -1,0 +1,60 @@
+/** Readers that also leave out what Go leaves out when it writes a struct again, and fill in what Swarm always returns. Pure. */
+import * as decode from '../decode.js'
+import { rpcError } from '../errors.js'
+
+/** Takes undefined for an absent field, and returns undefined for a field that Go omits. @throws {DockerError} 400 */
+export type Reader<T> = (value: unknown, path: string) => T | undefined
+export type Read<R> = R extends Reader<infer T> ? T : never
+
+/** Keeps a zero, as a pointer does in Go. */
+function pointer<T>(read: decode.Reader<T>): Reader<T> {
+  return (value, path) => (value === undefined ? undefined : read(value, path))
+}
+
+function unlessZero<T>(read: decode.Reader<T>): Reader<T> {
+  return (value, path) => {
+    const result = pointer(read)(value, path)
+    return !result || (typeof result === 'object' && Object.keys(result).length === 0) ? undefined : result
+  }
+}
+
+export const anyInteger = pointer(decode.integer)
+export const anyFlag = pointer(decode.boolean)
+export const text = unlessZero(decode.string)
+export const integer = unlessZero(decode.integer)
+export const fraction = unlessZero(decode.float)
+export const flag = unlessZero(decode.boolean)
+export const texts: Reader<readonly string[]> = unlessZero(decode.listOf(decode.string))
+export const textMap: Reader<Readonly<Record<string, string>>> = unlessZero(decode.mapOf(decode.string))
+
+export function list<T>(item: Reader<T>): Reader<readonly T[]> {
+  return unlessZero((value, path) =>
+    decode
+      .listOf(item)(value, path)
+      .filter((each): each is T => each !== undefined),
+  )
+}
+
+export function oneOf<const Word extends string>(...words: readonly Word[]): Reader<Word> {
+  return (value, path) => {
+    const word = text(value, path)?.toLowerCase() as Word | undefined
+    if (word === undefined || words.includes(word)) return word
+    throw rpcError('InvalidArgument', `${path}: expected one of ${words.join(', ')}, got ${JSON.stringify(word.slice(0, 64))}`)
+  }
+}
+
+export function orElse<T>(read: Reader<T>, absent: NoInfer<T>): Reader<T> {
+  return (value, path) => read(value, path) ?? absent
+}
+
+/** The result has its keys in the order of the shape. */
+export function struct<Shape extends Readonly<Record<string, Reader<unknown>>>>(
+  shape: Shape,
+): Reader<{ readonly [Key in keyof Shape]?: Read<Shape[Key]> | undefined }> {
+  const readKeys = decode.struct(Object.fromEntries(Object.keys(shape).map((key) => [key, (value: unknown) => value])))
+  return pointer((value, path) => {
+    const given = readKeys(value, path)
+    const fields = Object.entries(shape).map(([key, read]) => [key, read(given[key], path === '' ? key : `${path}.${key}`)])
+    return Object.fromEntries(fields.filter(([, each]) => each !== undefined))
+  })
+}

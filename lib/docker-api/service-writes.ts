@@ -1,0 +1,133 @@
+/** Creates, updates and rolls back services for Docker's clients. Each write resolves with its warnings. */
+import { randomBytes } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
+import { isSkeinError } from '../base/errors.js'
+import type { Service } from '../contract/service-state.js'
+import { meetsConstraints } from '../model/constraints.js'
+import { modeName } from '../model/mode.js'
+import type { Node } from '../model/node.js'
+import type { ResolvedPort } from '../model/port.js'
+import { hasRollouts } from '../model/rollout-policy.js'
+import type { ServiceSpec } from '../model/service.js'
+import { string, struct } from './decode.js'
+import { outOfSequence, rpcError } from './errors.js'
+import { hasPrevious } from './present-service.js'
+import { storeLogin } from './registry-auth.js'
+import type { ApiRequest, ApiWorld } from './route.js'
+import { noteOf } from './service-spec/note.js'
+import { withNames } from './service-spec/references.js'
+import { type DockerSpec, readDockerSpec } from './service-spec/shape.js'
+import { toSkein } from './service-spec/translate.js'
+
+type Warnings = readonly string[]
+
+export async function createService(world: ApiWorld, request: ApiRequest): Promise<{ id: string; warnings: Warnings }> {
+  const { sent } = await readSent(world, request)
+  const { spec, warnings } = toSkein({ Name: `service_${randomBytes(4).toString('hex')}`, ...sent })
+  const more = await prepare(world, request, sent, spec)
+  const { id } = await world.cluster.services.create(spec, request.call).catch((error: unknown) => inSwarmWords(world, error))
+  return { id, warnings: [...warnings, ...more] }
+}
+
+export async function updateService(world: ApiWorld, request: ApiRequest): Promise<Warnings> {
+  const { services } = world.cluster
+  const { sent, isEcho } = await readSent(world, request)
+  const was = await unchangedService(world, request)
+  if ((sent.Name ?? was.name) !== was.name) throw rpcError('Unimplemented', 'renaming services is not supported')
+  const { spec, warnings } = toSkein({ Name: was.name, ...sent }, was, { isEcho })
+  if (modeName(spec.mode) !== modeName(was.spec.mode) || (spec.autoscale && !(sent.Mode?.Replicated ?? !sent.Mode)))
+    throw rpcError('Unimplemented', 'service mode change is not allowed')
+  const more = await prepare(world, request, sent, spec)
+  const isForced = sent.TaskTemplate?.ForceUpdate !== (noteOf(was.spec).sent.TaskTemplate?.ForceUpdate ?? 0)
+  // Swarm takes any new image, and lets the update fail by its `FailureAction`.
+  const options = { ...request.call, acceptMissingImage: spec.task.image !== was.spec.task.image }
+  const now = await services
+    .replace(was.id, isForced ? withImageAsSent(spec, sent) : spec, was.version, options)
+    .catch((error: unknown) => inSwarmWords(world, error))
+  // No signal: a client that leaves now must not record the counter without its restart.
+  if (isForced && isDeepStrictEqual(now.spec.task, was.spec.task)) await services.restart(was.id)
+  return [...warnings, ...more]
+}
+
+/** Swarm undoes the last write, whatever that has changed. skein's own rollback would go to the last good version. */
+export async function rollBackService(world: ApiWorld, request: ApiRequest): Promise<Warnings> {
+  const { services } = world.cluster
+  const was = await unchangedService(world, request)
+  const { id, spec, previous } = was
+  if (previous === undefined || !hasPrevious(was))
+    throw rpcError('FailedPrecondition', `service ${id} does not have a previous spec`)
+  const versionOf = ({ task, placement, restart }: ServiceSpec) => [task, placement, restart]
+  const isOtherVersion = hasRollouts(spec) && !isDeepStrictEqual(versionOf(previous), versionOf(spec))
+  const versions = isOtherVersion ? await services.versions(id, { ...request.call, changes: true }) : []
+  const to = versions.find(({ changesOnRollback = [] }) => changesOnRollback.length > 0)?.specVersion
+  if (to === undefined) await services.replace(id, previous, was.version, { ...request.call, acceptMissingImage: true })
+  else await services.rollback(id, { ...request.call, to })
+  return []
+}
+
+async function unchangedService({ cluster }: ApiWorld, { ref, query, call }: ApiRequest): Promise<Service> {
+  const version = query.version('service')
+  const service = await cluster.services.get(ref, call)
+  if (service.version !== version) throw outOfSequence()
+  return service
+}
+
+/** Only a server writes `Runtime`, so a spec that has the field was read from one. */
+const readRuntime = struct({ TaskTemplate: struct({ Runtime: string }) })
+
+async function readSent({ cluster }: ApiWorld, { body, call }: ApiRequest): Promise<{ sent: DockerSpec; isEcho: boolean }> {
+  const given = await body((value) => value)
+  const spec = readDockerSpec(given)
+  const { Mode, Ports = [] } = spec.EndpointSpec ?? {}
+  if (Mode === 'dnsrr' && Ports.some(({ PublishMode }) => PublishMode === 'ingress'))
+    throw rpcError('InvalidArgument', "EndpointSpec: port published with ingress mode can't be used with dnsrr mode")
+  const networks = spec.TaskTemplate?.Networks === undefined ? [] : (await cluster.networks.list({}, call)).items
+  return { sent: withNames(spec, networks), isEcho: Boolean(readRuntime(given, '').TaskTemplate?.Runtime) }
+}
+
+/** A forced update looks the tag up again, as Swarm's nodes do when they start the new tasks. */
+function withImageAsSent(spec: ServiceSpec, sent: DockerSpec): ServiceSpec {
+  const { localImage: _pin, ...task } = spec.task
+  const image = sent.TaskTemplate?.ContainerSpec?.Image
+  return task.image === undefined || image === undefined ? spec : { ...spec, task: { ...task, image } }
+}
+
+async function prepare(world: ApiWorld, request: ApiRequest, sent: DockerSpec, spec: ServiceSpec): Promise<Warnings> {
+  return [...(await platformWarnings(world, sent, spec)), ...(await storeLogin(world, request, spec.task.image))]
+}
+
+/** The docker command lists the platforms of every image. That matters only if a node has another platform. */
+async function platformWarnings({ cluster, reads }: ApiWorld, sent: DockerSpec, { placement }: ServiceSpec): Promise<Warnings> {
+  const platforms = sent.TaskTemplate?.Placement?.Platforms?.map(({ OS, Architecture }) => [
+    ...(OS ? [`node.platform.os==${OS}`] : []),
+    ...(Architecture ? [`node.platform.arch==${Architecture}`] : []),
+  ])
+  if (platforms === undefined) return []
+  const { items } = await reads.get('nodes', () => cluster.nodes.list())
+  // Constraints read only fields that the public form of a node has too.
+  const other = (items as unknown as readonly Node[]).find(
+    (node) =>
+      node.description &&
+      meetsConstraints(node, placement?.constraints ?? []) &&
+      !platforms.some((each) => meetsConstraints(node, each)),
+  )
+  if (other === undefined) return []
+  return [
+    `TaskTemplate.Placement.Platforms: ignored, and node ${other.name} has another platform; add a constraint on node.platform.arch`,
+  ]
+}
+
+async function inSwarmWords({ cluster }: ApiWorld, error: unknown): Promise<never> {
+  if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && ['secret', 'config'].includes(error.detail.kind))
+    throw rpcError('InvalidArgument', `${error.detail.kind} not found: ${error.detail.ref}`)
+  if (!isSkeinError(error, 'ERR_SKEIN_PORT_IN_USE')) throw error
+  const [port, protocol] = error.detail.address.split('/')
+  const isIt = (each: ResolvedPort): boolean =>
+    `${each.published}` === port && each.protocol === protocol && each.mode === 'ingress'
+  const holder = (await cluster.services.list()).items.find(({ ports }) => ports?.some(isIt))
+  if (holder === undefined) throw error
+  throw rpcError(
+    'InvalidArgument',
+    `port '${port}' is already in use by service '${holder.name}' (${holder.id}) as an ingress port`,
+  )
+}

@@ -1,0 +1,42 @@
+/** `/services`, except their logs. */
+import { modeName } from '../model/mode.js'
+import { badRequest } from './errors.js'
+import { presentService } from './present-service.js'
+import { type ApiWorld, empty, json, type Route, route } from './route.js'
+import { createService, rollBackService, updateService } from './service-writes.js'
+import { shownServicesOf } from './shown-services.js'
+
+export function serviceRoutes(world: ApiWorld): readonly Route[] {
+  const services = shownServicesOf(world)
+  return [
+    route('GET /services', async ({ query }) => {
+      const filters = query.filters(['id', 'name', 'label', 'mode', 'runtime'])
+      const found = await services.list(
+        ({ id, name, spec }) =>
+          filters.prefix('id', id) &&
+          filters.prefix('name', name) &&
+          filters.labels('label', spec.labels ?? {}) &&
+          filters.exact('mode', modeName(spec.mode)) &&
+          filters.exact('runtime', 'container'),
+      )
+      return json(found.map((shown) => presentService(shown, { status: query.flag('status') })))
+    }),
+    route('POST /services/create', async (request) => {
+      const { id, warnings } = await createService(world, request)
+      return json({ ID: id, Warnings: warnings.length === 0 ? undefined : warnings }, 201)
+    }),
+    route('GET /services/{id}', async ({ ref, query }) =>
+      json(presentService(await services.get(ref), { insertDefaults: query.flag('insertDefaults') })),
+    ),
+    route('POST /services/{id}/update', async (request) => {
+      const rollback = request.query.text('rollback')
+      if (!['', 'none', 'previous'].includes(rollback)) throw badRequest(`unrecognized rollback option ${rollback}`)
+      const warnings = await (rollback === 'previous' ? rollBackService : updateService)(world, request)
+      return json({ Warnings: warnings.length === 0 ? null : warnings })
+    }),
+    route('DELETE /services/{id}', async ({ ref, call }) => {
+      await world.cluster.services.remove(ref, call)
+      return empty()
+    }),
+  ]
+}
