@@ -13,7 +13,7 @@ const look = { colorScheme: 'dark', viewport: { width: 1280, height: 860 } }
 const scenes = {
   dashboard: (browser, path) => dashboardScene(browser, path, look),
   async lab(browser, path) {
-    const twoLeaders = lessons[2].link.replace(/&at=\d+/, '&at=1050')
+    const twoLeaders = lessons[3].link.replace(/&at=\d+/, '&at=1050')
     const { page } = await openPage(browser, `${pathToFileURL(join(root, 'dist/npm/raft-lab.html'))}${twoLeaders}`, look)
     await page.screenshot({ path })
   },

@@ -1,11 +1,12 @@
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Page } from 'playwright-core'
 import t from 'tap'
+import { checkLink } from '../../lib/web/raft-lab/check-link.js'
 import { lessons } from '../../lib/web/raft-lab/lessons.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
 
@@ -15,6 +16,19 @@ const command = [join(published, 'cli.js'), 'lab']
 const skeinLab = (...args: string[]) => promisify(execFile)(process.execPath, [...command, ...args])
 const elected = '#script=0:timeout:1&at=500'
 const patient = { timeout: 90_000 }
+
+/** Presses Next until the lesson ends. Returns what overflowed on the way. */
+const walkThroughSlides = `new Promise((loaded) => setTimeout(loaded)).then(() => {
+  const overflows = []
+  for (let slide = 0; slide < 40; slide++) {
+    for (const box of document.querySelectorAll('html, .presenting, .panel, .scroll, .entry'))
+      if (box.scrollHeight > box.clientHeight + 1 || box.scrollWidth > box.clientWidth + 1) overflows.push(box.className + location.hash)
+    const next = document.querySelector('.presenting .primary')
+    if (next.ariaDisabled === 'true') return overflows
+    next.click()
+  }
+  return ['the lesson does not end']
+})`
 
 /** Reaches a button with the Tab key alone, and presses it. */
 async function pressButton(page: Page, label: string): Promise<void> {
@@ -83,8 +97,59 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     await page.getByLabel('Lesson').selectOption('5')
     await page.getByLabel('Speed').selectOption('4')
     await page.getByRole('button', { name: 'Play' }).click()
-    await page.waitForURL(new RegExp(`at=${lessons[4]!.endMs}`))
+    await page.waitForURL(new RegExp(`at=${lessons[5]!.endMs}`))
     t.equal(await page.getByRole('img', { name: 'broken' }).count(), 3)
+  })
+
+  await t.test('a switch turns the lamp red, and the headline gives the reason', patient, async (t) => {
+    await visit('#lesson=4')
+    await page.getByLabel('Up-to-date check').uncheck()
+    await page.getByLabel('Time', { exact: true }).press('End')
+    t.match(await page.textContent('output'), /^Leader Completeness is broken.*although its own log is longer/)
+    t.same(await page.locator('.lamps .bad strong').allTextContents(), ['Leader Completeness'])
+  })
+
+  await t.test('a challenge is solved with buttons, and its link passes the check', patient, async (t) => {
+    await page.getByLabel('Challenge').selectOption('two-leaders')
+    await page.getByRole('button', { name: 'Isolate' }).click()
+    await page.keyboard.press('2')
+    await page.getByRole('button', { name: 'Time out' }).click()
+    t.match(await page.textContent('.verdict'), '2 of 2 actions used')
+    await page.getByLabel('Time', { exact: true }).press('End')
+    t.match(await page.textContent('.verdict'), 'Solved')
+    t.equal(checkLink(String(await page.evaluate('location.href'))).outcome, 'solved')
+  })
+
+  await t.test('presents each lesson at 1280 × 720, and waits at each key moment', patient, async (t) => {
+    await page.setViewportSize({ width: 1280, height: 720 })
+    await visit('#lesson=11&present=1')
+    await page.keyboard.press('PageDown')
+    await page.waitForURL(/at=130&/)
+    t.match(await page.textContent('output'), 'time out together')
+    await page.emulateMedia({ reducedMotion: 'reduce' })
+    for (const { link } of lessons.flatMap((lesson) => (lesson.contrast ? [lesson, lesson.contrast] : [lesson]))) {
+      await page.goto(`${url}${link}&present=1`)
+      t.same(await page.evaluate(walkThroughSlides), [], link)
+    }
+    t.match(await page.textContent('output'), /^Election Safety is broken.*already voted for S1/)
+    await page.keyboard.press('ArrowLeft')
+    t.equal(await page.locator('.lamps .bad').count(), 0)
+    await page.keyboard.press('Escape')
+    t.notMatch(await page.evaluate('location.hash'), 'present')
+    await page.emulateMedia({ reducedMotion: 'no-preference' })
+  })
+
+  await t.test("shows a teacher's text as text", patient, async (t) => {
+    const text = '</script><img src=x onerror=alert(1)> <!-- $& '.repeat(8).trim()
+    const lesson = { id: 'own', title: '<b>Ours</b>', story: text, question: text, answer: text, link: '#servers=9' }
+    writeFileSync(join(dir, 'course.yaml'), JSON.stringify({ lessons: [lesson] }))
+    const own = (await skeinLab('--course', join(dir, 'course.yaml'), '--out', join(dir, 'own.html'))).stdout.trim()
+    await page.emulateMedia({ reducedMotion: 'reduce' })
+    await page.goto(`${own}#lesson=own&present=1`)
+    t.equal(await page.textContent('output'), text)
+    t.equal(await page.locator('img, b').count(), 0)
+    t.same(await page.evaluate(walkThroughSlides), [])
+    await page.emulateMedia({ reducedMotion: 'no-preference' })
   })
 
   await t.test('shows a bad link as text', patient, async (t) => {

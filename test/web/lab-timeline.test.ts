@@ -1,6 +1,7 @@
 import t from 'tap'
 import { below, pick, seededRandom } from '../../lib/base/random.js'
 import { actionsMax, formatLink, parseLink, runMaxMs } from '../../lib/web/raft-lab/link.js'
+import { type Rule, ruleNames } from '../../lib/web/raft-lab/rules.js'
 import { Safety } from '../../lib/web/raft-lab/safety.js'
 import { Timeline } from '../../lib/web/raft-lab/timeline.js'
 
@@ -9,9 +10,9 @@ const storyOf = ({ cluster }: Timeline) => cluster.notes.map(({ atMs, text }) =>
 const elected = 'servers=3&script=0:timeout:1'
 
 /** Plays 100 random actions. */
-function disturb(seed: number, ...extra: 'wipe'[]): Timeline {
+function disturb(seed: number, extra: 'wipe'[] = [], off: readonly Rule[] = []): Timeline {
   const random = seededRandom(seed)
-  const run = open(`seed=${seed}&servers=${3 + (seed % 7)}&prevote=${seed % 2}&checkquorum=${(seed >> 1) % 2}`)
+  const run = open(`seed=${seed}&servers=${3 + (seed % 7)}&prevote=${seed % 2}&checkquorum=${(seed >> 1) % 2}&off=${off.join()}`)
   const faults = ['crash', 'restart', 'pause', 'resume', 'resume', 'slow', 'fast', 'split', 'timeout', ...extra] as const
   const requests = ['propose', 'propose', 'read', 'snapshot', 'transfer', 'promote', 'remove'] as const
   for (let round = 0; round < 25; round++) {
@@ -31,7 +32,39 @@ t.test('random faults break no property, and the link replays them', async (t) =
     t.same([...run.cluster.safety.broken], [], `seed ${seed}`)
     t.notMatch(storyOf(run), /stops itself|undefined/)
     t.equal(storyOf(open(formatLink(run.link))), storyOf(run))
-    t.doesNotThrow(() => disturb(seed, 'wipe'), 'erased disks do not stop the lab')
+    t.doesNotThrow(() => disturb(seed, ['wipe']), 'erased disks do not stop the lab')
+  }
+})
+
+t.test('with rules off, random faults do not stop the lab, and each red lamp has a cause', async (t) => {
+  for (let seed = 1; seed <= 12; seed++) {
+    const random = seededRandom(seed)
+    const off = ruleNames.filter(() => random() < 0.5)
+    const run = disturb(seed, [], off)
+    t.notMatch(storyOf(run), 'undefined')
+    t.same(
+      run.cluster.violations.filter(({ cause }) => cause === undefined),
+      [],
+      `seed ${seed}`,
+    )
+  }
+})
+
+t.test('the client sees each request answered, refused or abandoned', async (t) => {
+  for (const [script, answers] of [
+    ['500:read:2,700:propose:2,1000:read:3', ['x is unset', 'done', 'x=1']],
+    ['0:propose:2,0:read:2', ['refused', 'refused']],
+    ['500:propose:1,500:read:1,510:crash:1', ['outcome unknown', 'no answer']],
+    ['500:split:1,500:propose:1,500:read:1,2500:heal', ['outcome unknown', 'no answer']],
+    ['500:split:1,500:propose:1,500:read:1', ['waiting', 'waiting']],
+    ['500:block:1:3,500:propose:3,700:snapshot:1,800:heal', ['done']],
+  ] as const) {
+    const { requests } = open(`at=4000&${elected},${script}`).cluster.client
+    t.same(
+      requests.map(({ answer }) => answer),
+      answers,
+      script,
+    )
   }
 })
 
@@ -79,6 +112,17 @@ t.test('the lamps notice a leader that lacks or removes an entry', async (t) => 
 
 t.test('a bad link is refused with the name of its bad part', async (t) => {
   const scripts = ['crash', '0:constructor', '0:crash', '0:cut:1:x', '-1:heal', '0:heal,'.repeat(actionsMax + 1)]
-  for (const link of ['seed=x', 'servers=2', 'servers=10', `at=${runMaxMs + 1}`, ...scripts.map((each) => `script=${each}`)])
+  for (const link of [
+    'seed=x',
+    'servers=2',
+    'servers=10',
+    'off=all',
+    'lesson=<b>',
+    'challenge=A',
+    'present=2',
+    `link=${'x'.repeat(70_000)}`,
+    `at=${runMaxMs + 1}`,
+    ...scripts.map((each) => `script=${each}`),
+  ])
     t.throws(() => parseLink(link), { name: 'RangeError', message: new RegExp(`^${link.split('=')[0]}`) })
 })

@@ -81,8 +81,8 @@ export function goalText(goal: Goal): string {
     goal.leader && `S${goal.leader} leads`,
     goal.leaders && `${goal.leaders} servers lead at once`,
     goal.term && `a server leads term ${goal.term} or a later one`,
-    goal.confirmed && `the client has ${goal.confirmed} confirmed write(s)`,
-    goal.deleted && `${goal.deleted} server(s) have deleted a client's write`,
+    goal.confirmed && `the client has ${goal.confirmed} confirmed ${goal.confirmed === 1 ? 'write' : 'writes'}`,
+    goal.deleted && `${goal.deleted} ${goal.deleted === 1 ? 'server has' : 'servers have'} deleted a client's write`,
   ]
   return parts.filter(Boolean).join(', and ')
 }

@@ -52,14 +52,17 @@ function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
   const lastMs = Math.max(link.atMs, link.script.at(-1)?.atMs ?? 0)
   const endMs = readTime(optional('end'), link.atMs + stepMs, runMaxMs) ?? Math.min(runMaxMs, lastMs + 1000)
   const rule = optional('rule')?.oneOf(ruleNames)
+  const taken = new Set<string>()
   const moments = (optional('moments')?.items(itemsMax) ?? []).map((item) => {
     const moment = item.fields(['at', 'caption', 'rule'])
     if (rule === undefined) moment.optional('rule')?.refuse('the lesson has no `rule` that could be on or off')
-    return {
-      atMs: readTime(moment.required('at'), link.atMs + stepMs, endMs)!,
-      caption: moment.required('caption').text(charactersMax.text),
-      only: moment.optional('rule')?.oneOf(['on', 'off']),
+    const atMs = readTime(moment.required('at'), link.atMs + stepMs, endMs)!
+    const only = moment.optional('rule')?.oneOf(['on', 'off'])
+    for (const state of only ? [only] : ['on', 'off']) {
+      if (taken.has(`${atMs} ${state}`)) moment.required('at').refuse('another caption has this time; join the two')
+      taken.add(`${atMs} ${state}`)
     }
+    return { atMs, caption: moment.required('caption').text(charactersMax.text), only }
   })
   const telling = (state: 'on' | 'off'): Telling => ({
     link: formatLink(rule === undefined ? link : { ...link, off: switched(link.off, rule, state) }),
@@ -139,6 +142,7 @@ function readId(value: YamlValue, earlier: readonly { readonly id: string }[]): 
 
 function readLink(value: YamlValue): Link {
   const text = value.text(fileBytesMax, 'put a link in quotes, because # begins a comment')
+  if (!/^#|[#&](seed|servers|script)=/.test(text)) value.refuse('expected a link of the lab, such as "#seed=1&servers=3"')
   try {
     return { ...parseLink(fragmentOf(text)), lesson: '', challenge: '', isPresenting: false }
   } catch (error) {

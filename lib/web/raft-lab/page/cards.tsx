@@ -5,7 +5,7 @@ import type { Props } from './player.js'
 import { Button } from './widgets.js'
 
 export function LessonCard({ player }: Props) {
-  const { lesson, telling } = player
+  const { lesson, telling, quiz } = player
   if (lesson === undefined) return null
   return (
     <section class="panel lesson" key={lesson.id}>
@@ -14,7 +14,7 @@ export function LessonCard({ player }: Props) {
         {telling === undefined && <span class="muted"> (This run differs from the lesson's.)</span>}
       </p>
       <div class="row top">
-        {lesson.question !== '' && (
+        {quiz.length > 0 && (
           <details class="grow">
             <summary>{lesson.question}</summary>
             <p>{lesson.answer}</p>

@@ -28,6 +28,7 @@ export function pathThrough(...points: Point[]): string {
   return `M${points.map(({ x, y }) => `${x} ${y}`).join('L')}`
 }
 
-function side(a: Point, b: Point, point: Point): number {
+/** Positive on one side of the line through a and b, and negative on the other. */
+export function side(a: Point, b: Point, point: Point): number {
   return (b.x - a.x) * (point.y - a.y) - (b.y - a.y) * (point.x - a.x)
 }

@@ -15,7 +15,7 @@ export function Logs({ player }: Props) {
   const scroller = useRef<HTMLDivElement>(null)
   useLayoutEffect(() => scroller.current?.scrollTo(last > columnsMin ? scroller.current.scrollWidth : 0, 0), [last])
   return (
-    <section class="panel logs" style={{ '--rows': servers.length }}>
+    <section class={servers.length <= 5 ? 'panel logs tall' : 'panel logs'} style={{ '--rows': servers.length }}>
       <h2>Logs</h2>
       <div class="scroll" ref={scroller}>
         <table>
@@ -48,7 +48,7 @@ export function Logs({ player }: Props) {
       </div>
       <p class="muted hint">
         {link.isPresenting
-          ? 'Small number: term. Filled: committed.'
+          ? 'Filled: committed. Dashed: not on disk yet.'
           : 'Colour and small number: term. Filled, up to the line: committed. Dashed: not on disk yet.'}
       </p>
     </section>
@@ -85,7 +85,7 @@ function cellsOf(server: Server, indexes: readonly number[], { isPresenting: isS
     })
 }
 
-/** Large type leaves room for five characters in a cell. */
+/** Large type leaves room for seven characters in a cell. */
 function shortened(text: string): string {
-  return text.replace('learner ', '(+)').replace('voter ', '+').replace('remove ', '−')
+  return text.replace('learner', 'add').replace('voter', 'vote').replace('remove', 'drop')
 }

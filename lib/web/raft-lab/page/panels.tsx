@@ -5,7 +5,7 @@ import type { Props } from './player.js'
 
 /** Older notes come back into view when the user goes back in time. */
 const notesShown = 80
-const requestsShown = { presenting: 4, working: 8 }
+const requestsShown = { presenting: 3, working: 8 }
 
 export function Lamps({ player }: Props) {
   const { broken } = player.timeline.cluster.safety
@@ -57,9 +57,10 @@ export function Requests({ player }: Props) {
   const earlier = requests.slice(0, -shown.length).filter(({ state }) => state === 'waiting').length
   return (
     <section class="panel client" aria-label="Client">
-      <h2>Client{earlier > 0 && ` (${earlier} more waiting)`}</h2>
+      <h2>Client</h2>
       {shown.length === 0 && <p class="muted">No request yet.</p>}
       <ul>
+        {earlier > 0 && <li class="waiting">{earlier} more waiting</li>}
         {shown.map(({ id, server, write, state, answer }) => (
           <li key={id} class={state}>
             {write ?? 'read'} → S{server}: <strong>{answer}</strong>

@@ -50,6 +50,14 @@ export class Player {
     return this.lesson && tellingOf(this.lesson, this.timeline.link)
   }
 
+  /** The lesson's question and answer. They are about its first run, and may be false for the other. */
+  get quiz(): readonly string[] {
+    const { lesson, telling } = this
+    return lesson === undefined || (telling !== undefined && telling !== lesson)
+      ? []
+      : [lesson.question, lesson.answer].filter(Boolean)
+  }
+
   get otherTelling(): Telling | undefined {
     const { lesson } = this
     return lesson?.contrast && (this.telling === lesson.contrast ? lesson : lesson.contrast)
@@ -70,8 +78,12 @@ export class Player {
   }
 
   get isFinished(): boolean {
-    const slides = [this.lesson?.question, this.lesson?.answer].filter(Boolean).length
-    return this.timeline.cluster.nowMs >= (this.telling?.endMs ?? Infinity) && this.epilogue === slides
+    return this.#isTold && this.epilogue === this.quiz.length
+  }
+
+  /** Whether the lesson's run has nothing more to show. */
+  get #isTold(): boolean {
+    return this.timeline.cluster.nowMs >= (this.telling?.endMs ?? Infinity)
   }
 
   get #startMs(): number {
@@ -145,11 +157,11 @@ export class Player {
     if (this.isFinished) return
     this.notice = ''
     if (!this.isPlaying) this.previousMomentMs = nowMs
-    if (nowMs >= (this.telling?.endMs ?? Infinity)) this.epilogue++
+    if (this.#isTold) this.epilogue++
     else if (!this.isPlaying && !reducedMotion.matches) this.toggle()
     else {
-      this.#stop()
       this.#playTo(nowMs + skipMaxMs)
+      this.#pause()
     }
     this.save()
   }
@@ -260,7 +272,8 @@ export class Player {
     const fromMs = cluster.nowMs
     const toMs = fromMs + this.#partialMs + byMs
     if (this.#playTo(toMs) === 'pause') {
-      this.toggle()
+      this.#pause()
+      this.save()
       return
     }
     this.#partialMs = toMs - cluster.nowMs
@@ -280,6 +293,13 @@ export class Player {
     if (!timeline.isOver) return 'go on'
     this.notice = `A run ends after ${runMaxMs / 1000} s, or earlier if it floods its lines. Go back or start a new run.`
     return 'pause'
+  }
+
+  /** If the lesson's run ends without a caption of its own, the question follows at once. */
+  #pause(): void {
+    this.#stop()
+    const { cluster, link } = this.timeline
+    if (link.isPresenting && this.#isTold && !this.isFinished && this.moment?.atMs !== cluster.nowMs) this.epilogue = 1
   }
 
   #stop(): void {

@@ -10,16 +10,14 @@ import { Button } from './widgets.js'
 interface Slide {
   readonly lead?: string
   readonly text: string
+  readonly cause?: string | undefined
   readonly isBad?: boolean
 }
-
-/** A caption with more characters gets smaller type. */
-const largeTypeMax = 190
 
 /** One screen for a projector. */
 export function Presenting({ player }: Props) {
   const { link, cluster } = player.timeline
-  const { lead, text, isBad } = slideOf(player)
+  const { lead = '', text, cause = '', isBad } = slideOf(player)
   const departure = player.epilogue === 0 ? departureSince(cluster.notes, player.previousMomentMs) : undefined
   const off = link.off.map((rule) => rules[rule].title)
   if (off.length === 0 && player.telling?.hasRule === false) off.push(player.lesson!.rule!)
@@ -35,9 +33,10 @@ export function Presenting({ player }: Props) {
         <Button onUse={() => player.present()}>Exit</Button>
       </header>
       <section class={`panel caption ${isBad ? 'broken' : ''} ${player.isPlaying ? 'past' : ''}`} aria-label="Caption">
-        <output class={text.length + (departure?.length ?? 0) > largeTypeMax ? 'long' : ''}>
+        <output class={typeSizeOf(`${lead} ${text}`, cause, departure ?? '', player.notice)}>
           {lead && <strong>{lead} </strong>}
           {text}
+          {cause && <span class="cause"> Cause: {cause}</span>}
         </output>
         {departure && <small class="departure">skein differs here. {departure}</small>}
         {player.notice !== '' && <small role="alert">{player.notice}</small>}
@@ -59,6 +58,13 @@ export function Presenting({ player }: Props) {
 function slideOf({ epilogue, lesson, telling, challenge, moment }: Player): Slide {
   if (epilogue === 1) return { lead: 'Question.', text: lesson!.question }
   if (epilogue === 2) return { lead: 'Answer.', text: lesson!.answer }
-  if (moment?.violation) return { lead: `${moment.violation.property} is broken.`, text: moment.caption, isBad: true }
+  const violation = moment?.violation
+  if (violation) return { lead: `${violation.property} is broken.`, text: violation.how, cause: violation.cause, isBad: true }
   return { text: moment?.caption ?? telling?.story ?? challenge?.task ?? 'All servers start as followers. Press Next.' }
+}
+
+/** The largest type in which the paragraphs fit the caption. The figures allow for a wide font, and for words that wrap early. */
+function typeSizeOf(...paragraphs: string[]): string {
+  const lines = (characters: number) => paragraphs.reduce((sum, { length }) => sum + Math.ceil(length / characters), 0)
+  return lines(72) <= 3 ? 'large' : lines(92) <= 4 ? 'medium' : 'small'
 }

@@ -1,7 +1,7 @@
 import { useRef, useState } from 'preact/hooks'
 import { type Flight, progressOf } from '../network.js'
 import type { Server } from '../server.js'
-import { along, crosses, distance, onCircle, type Point, pathThrough } from './geometry.js'
+import { along, crosses, distance, onCircle, type Point, pathThrough, side } from './geometry.js'
 import { flightsOf, signOf } from './messages.js'
 import type { Player, Props } from './player.js'
 import { termColour } from './widgets.js'
@@ -29,7 +29,7 @@ export function Ring({ player }: Props) {
   }
   return (
     <svg
-      viewBox={player.timeline.link.isPresenting ? '-350 -228 700 440' : '-290 -226 580 452'}
+      viewBox={player.timeline.link.isPresenting ? presentingBoxOf(player, places) : '-290 -226 580 452'}
       role="img"
       aria-label={servers.map((server) => `S${server.id}: ${stateOf(server)}`).join(', ')}
       onPointerDown={(event) => {
@@ -81,7 +81,7 @@ function ServerMark({ player, place: { x, y, id, server } }: Props & { place: Pl
     server.inbox.length > 0 && `${server.inbox.length} queued`,
     waiting > 0 && `${waiting} waiting`,
   ].filter(Boolean)
-  const side = x < -1 ? -1 : 1
+  const outward = x < -1 ? -1 : 1
   const labelY = Math.abs(y) > ringRadius * 0.9 ? Math.sign(y) * 26 - 6 : -6
   return (
     <g
@@ -111,7 +111,7 @@ function ServerMark({ player, place: { x, y, id, server } }: Props & { place: Pl
             cy={47}
           />
         ))}
-      <g transform={`translate(${side * 45} ${labelY})`} text-anchor={side < 0 ? 'end' : 'start'}>
+      <g transform={`translate(${outward * 45} ${labelY})`} text-anchor={outward < 0 ? 'end' : 'start'}>
         <text class="role">{stateOf(server)}</text>
         {details.map((detail, at) => (
           <text key={detail} class="detail" y={15 + at * 14}>
@@ -162,8 +162,17 @@ function applyDrag(player: Player, places: readonly Place[], start: Point, end: 
   else if (distance(start, end) >= dragMin) {
     const crossed = pairsOf(places).filter(([a, b]) => crosses(a, b, start, end))
     const areAllCut = crossed.every(([a, b]) => network.isBlocked(a.id, b.id) && network.isBlocked(b.id, a.id))
-    for (const [a, b] of crossed) player.act(areAllCut ? 'mend' : 'cut', a.id, b.id)
+    const group = places.filter((place) => side(start, end, place) > 0).map(({ id }) => id)
+    // A stroke through the whole ring is one partition, and so counts as one action in a challenge.
+    if (!areAllCut && crossed.length === group.length * (places.length - group.length)) player.act('split', ...group)
+    else for (const [a, b] of crossed) player.act(areAllCut ? 'mend' : 'cut', a.id, b.id)
   }
+}
+
+/** Leaves room for the ballots below the lowest server, and for the word "pre-candidate" at the sides. */
+function presentingBoxOf({ timeline }: Player, places: readonly Place[]): string {
+  const width = timeline.link.preVote && places.length > 3 ? 780 : 690
+  return `${-width / 2} -228 ${width} ${228 + Math.max(...places.map(({ y }) => y)) + 78}`
 }
 
 function scaleOf({ timeline }: Player): number {
