@@ -91,6 +91,9 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     await page.locator('.disc').first().click()
     await page.getByRole('button', { name: 'Drop' }).click()
     t.match(await page.evaluate('location.hash'), '30:block:1:2,30:cut:2:3,30:drop:1')
+    const middle = (top!.y + right!.y) / 2
+    await drag(top!.x - 200, middle, top!.x + 200, middle)
+    t.match(await page.evaluate('location.hash'), '30:drop:1,30:split:2:3&', 'a stroke through the ring is one action')
   })
 
   await t.test('plays a lesson to its end', patient, async (t) => {
@@ -141,7 +144,8 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
 
   await t.test("shows a teacher's text as text", patient, async (t) => {
     const text = '</script><img src=x onerror=alert(1)> <!-- $& '.repeat(8).trim()
-    const lesson = { id: 'own', title: '<b>Ours</b>', story: text, question: text, answer: text, link: '#servers=9' }
+    const link = '#servers=9&script=0:timeout:1,400:split:1,400:propose:1,400:read:1,400:read:1,400:propose:1'
+    const lesson = { id: 'own', title: '<b>Ours</b>', story: text, question: text, answer: text, link }
     writeFileSync(join(dir, 'course.yaml'), JSON.stringify({ lessons: [lesson] }))
     const own = (await skeinLab('--course', join(dir, 'course.yaml'), '--out', join(dir, 'own.html'))).stdout.trim()
     await page.emulateMedia({ reducedMotion: 'reduce' })

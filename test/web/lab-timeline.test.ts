@@ -110,6 +110,14 @@ t.test('the lamps notice a leader that lacks or removes an entry', async (t) => 
   t.same([...safety.broken.keys()], ['Leader Append-Only'])
 })
 
+t.test('a run ends early once it has sent too many messages', async (t) => {
+  const run = open(`${elected}&at=500`)
+  run.cluster.network.sent = 99_990
+  run.seek(runMaxMs)
+  t.ok(run.isOver)
+  t.ok(run.cluster.nowMs < 2000)
+})
+
 t.test('a bad link is refused with the name of its bad part', async (t) => {
   const scripts = ['crash', '0:constructor', '0:crash', '0:cut:1:x', '-1:heal', '0:heal,'.repeat(actionsMax + 1)]
   for (const link of [

@@ -144,7 +144,10 @@ export const captions: Record<string, Captions> = {
       [1300, 'S3 has installed the snapshot and is up to date.'],
     ],
     without: [
-      [1700, 'S1 has nothing that it could send, so S3 stays behind. The lamps are green, but one more crash stops all writes.'],
+      [
+        1700,
+        'S1 has nothing that it could send, so S3 stays behind. The lamps are green, but a crash of S2 would stop all writes.',
+      ],
     ],
   },
   9: {

@@ -4,6 +4,7 @@ import type { Challenge, Goal } from './challenges.js'
 import type { LabCluster } from './cluster.js'
 import { builtInCourse, type Course } from './course.js'
 import { formatScript, fragmentOf, type Link, parseLink, seconds, settingFields, stepMs } from './link.js'
+import { brokenText } from './safety.js'
 import { Timeline } from './timeline.js'
 
 export interface LinkVerdict {
@@ -77,7 +78,7 @@ export function findFoul(link: Link, start: Link, { verbs, actionsMax }: Challen
 
 export function goalText(goal: Goal): string {
   const parts = [
-    goal.break && `${goal.break} is broken`,
+    goal.break && brokenText(goal.break),
     goal.leader && `S${goal.leader} leads`,
     goal.leaders && `${goal.leaders} servers lead at once`,
     goal.term && `a server leads term ${goal.term} or a later one`,

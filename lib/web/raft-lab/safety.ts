@@ -12,6 +12,10 @@ export const properties = {
 
 export type Property = keyof typeof properties
 
+export function brokenText(property: Property): string {
+  return `${property} ${property === 'Linearizable Reads' ? 'are' : 'is'} broken`
+}
+
 /** Checks the properties against the whole history of a run. The client checks its own reads. */
 export class Safety {
   /** The first violation of each property. */

@@ -1,6 +1,7 @@
 import { seconds, stepMs, type Verb } from '../link.js'
 import { reasonOf } from '../moments.js'
 import { mainRules, ruleNames, rules, switched } from '../rules.js'
+import { brokenText } from '../safety.js'
 import type { Props } from './player.js'
 import { Button, Choice, Switch } from './widgets.js'
 
@@ -35,7 +36,7 @@ export function LessonChoice({ player }: Props) {
     <Choice
       label="Lesson"
       value={player.lesson?.id ?? ''}
-      options={[['', 'Free play (or choose a lesson)'], ...lessons]}
+      options={[['', 'Choose a lesson'], ...lessons]}
       onChoose={(id) => player.choose(id === '' ? '#seed=1' : `#lesson=${id}`)}
     />
   )
@@ -129,7 +130,7 @@ export function ClusterControls({ player }: Props) {
   return (
     <>
       <h2 class={violation && 'headline'}>
-        <output>{violation ? `${violation.property} is broken. ${reasonOf(violation)}` : status}</output>
+        <output>{violation ? `${brokenText(violation.property)}. ${reasonOf(violation)}` : status}</output>
       </h2>
       <div class="row">
         <Button onUse={() => player.propose()}>Propose</Button>
@@ -156,7 +157,7 @@ export function ServerControls({ player }: Props) {
   const [isDown, isVoter] = [power !== 'up', conf.voters.includes(id)]
   const cannotCampaign = isDown || !isVoter || role === 'leader'
   const action = (verb: Verb, label: string, isOff = false) => (
-    <Button isOff={isOff} onUse={() => player.act(verb, id)}>
+    <Button isOff={isOff || !player.allows(verb)} onUse={() => player.act(verb, id)}>
       {label}
     </Button>
   )

@@ -85,7 +85,7 @@ function cellsOf(server: Server, indexes: readonly number[], { isPresenting: isS
     })
 }
 
-/** Large type leaves room for seven characters in a cell. */
-function shortened(text: string): string {
-  return text.replace('learner', 'add').replace('voter', 'vote').replace('remove', 'drop')
+/** A change of members needs a shorter word and smaller type to fit its cell. */
+function shortened(text: string) {
+  return text.includes(' ') ? <span class="members">{text.replace('learner', 'add').replace('remove', 'drop')}</span> : text
 }

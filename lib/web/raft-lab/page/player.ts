@@ -209,7 +209,15 @@ export class Player {
     this.#tell("Forked: later actions are discarded. The browser's Back button returns to the original run.")
   }
 
+  allows(verb: Verb): boolean {
+    return this.challenge?.verbs.includes(verb) ?? true
+  }
+
   act(verb: Verb, ...args: number[]): void {
+    if (!this.allows(verb)) {
+      this.#tell(`The challenge does not allow the action "${verb}".`)
+      return
+    }
     this.notice = ''
     this.epilogue = 0
     if (this.timeline.upcoming.length > 0) this.fork()

@@ -1,6 +1,7 @@
 import { seconds } from '../link.js'
 import { departureSince } from '../moments.js'
 import { rules } from '../rules.js'
+import { brokenText } from '../safety.js'
 import { ContrastButton, LessonChoice } from './controls.js'
 import { Logs } from './logs.js'
 import { Lamps, Requests } from './panels.js'
@@ -59,7 +60,7 @@ function slideOf({ epilogue, lesson, telling, challenge, moment }: Player): Slid
   if (epilogue === 1) return { lead: 'Question.', text: lesson!.question }
   if (epilogue === 2) return { lead: 'Answer.', text: lesson!.answer }
   const violation = moment?.violation
-  if (violation) return { lead: `${violation.property} is broken.`, text: violation.how, cause: violation.cause, isBad: true }
+  if (violation) return { lead: `${brokenText(violation.property)}.`, text: violation.how, cause: violation.cause, isBad: true }
   return { text: moment?.caption ?? telling?.story ?? challenge?.task ?? 'All servers start as followers. Press Next.' }
 }
 

@@ -172,7 +172,7 @@ function applyDrag(player: Player, places: readonly Place[], start: Point, end: 
 /** Leaves room for the ballots below the lowest server, and for the word "pre-candidate" at the sides. */
 function presentingBoxOf({ timeline }: Player, places: readonly Place[]): string {
   const width = timeline.link.preVote && places.length > 3 ? 780 : 690
-  return `${-width / 2} -228 ${width} ${228 + Math.max(...places.map(({ y }) => y)) + 78}`
+  return `${-width / 2} -236 ${width} ${236 + Math.max(...places.map(({ y }) => y)) + 78}`
 }
 
 function scaleOf({ timeline }: Player): number {
