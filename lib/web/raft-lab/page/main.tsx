@@ -1,5 +1,6 @@
 import '../../theme.css'
 import './lab.css'
+import './ring.css'
 import './presenting.css'
 import { render } from 'preact'
 import { builtInCourse, type Course } from '../course.js'
