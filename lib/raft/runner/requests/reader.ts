@@ -3,7 +3,7 @@ import type { ResolvedRunnerOptions } from '../options.js'
 import type { QuorumStatus } from '../status.js'
 import type { Applier } from './applier.js'
 import type { ConfirmOptions, WaitOptions } from './proposals.js'
-import { Reads } from './reads.js'
+import { type ReadDeadline, Reads } from './reads.js'
 import { aborted, busy, noQuorum, withoutLease } from './refusals.js'
 
 /** Decides when the state machine may be read: after a quorum confirmed the leader, or under the leader's lease. */
@@ -13,6 +13,7 @@ export class Reader {
   readonly #applier: Applier
   readonly #wake: () => void
   readonly #reads: Reads
+  #ticks = 0
   /** Reads that the leader served from its lease. */
   byLease = 0
   /** Reads that a majority confirmed. */
@@ -41,17 +42,17 @@ export class Reader {
   /** Calls `look` in the same turn as a successful lease check, or else after a confirmation round. */
   async lookByLease<T>(look: () => T, o: WaitOptions): Promise<T> {
     if (!this.#options.leaseReads) throw withoutLease()
-    const deadlineAtMs = this.#deadlineOf(o)
+    const deadline = this.#deadlineOf(o)
     const index = this.#node.leaseIndex(this.#moment())
     if (index !== undefined) {
-      if (index > this.#applier.appliedIndex) await this.#wait(deadlineAtMs, o, index)
+      if (index > this.#applier.appliedIndex) await this.#wait(deadline, o, index)
       // The lease may have expired during the wait. Check it again, with no await between the check and the read.
       if (this.#node.leaseIndex(this.#moment()) !== undefined) {
         this.byLease++
         return look()
       }
     }
-    await this.#wait(deadlineAtMs, o)
+    await this.#wait(deadline, o)
     this.confirmedCount++
     return look()
   }
@@ -80,7 +81,7 @@ export class Reader {
   }
 
   tick(nowMs: number, quorum: () => QuorumStatus): void {
-    this.#reads.expire(nowMs, () => noQuorum(quorum()))
+    this.#reads.expire(nowMs, ++this.#ticks, () => noQuorum(quorum()))
     this.#ask(this.#reads.tick(Math.ceil(this.#options.electionTicks / 2)))
   }
 
@@ -89,10 +90,10 @@ export class Reader {
   }
 
   /** @param index The read index, if already known. */
-  #wait(deadlineAtMs: number, { signal, isUrgent = false }: ConfirmOptions, index?: number): Promise<void> {
+  #wait(deadline: ReadDeadline, { signal, isUrgent = false }: ConfirmOptions, index?: number): Promise<void> {
     if (signal?.aborted) throw aborted('read')
     if (!isUrgent && this.#reads.size >= this.#options.maxPendingReads) throw busy('maxPendingReads')
-    const done = this.#reads.wait(deadlineAtMs, signal, () => aborted('read'), index)
+    const done = this.#reads.wait(deadline, signal, () => aborted('read'), index)
     this.#wake()
     return done
   }
@@ -101,9 +102,11 @@ export class Reader {
     if (context !== undefined) this.#node.readIndex(context)
   }
 
-  #deadlineOf({ deadlineMs }: WaitOptions): number {
+  #deadlineOf(o: WaitOptions): ReadDeadline {
     const { clock, electionTicks, tickMs } = this.#options
-    return clock.now() + (deadlineMs ?? electionTicks * tickMs * 3)
+    const { deadlineMs = electionTicks * tickMs * 3 } = o
+    const ticks = Math.floor(Math.min(deadlineMs / tickMs, electionTicks) / 2)
+    return { atMs: clock.now() + deadlineMs, atTick: this.#ticks + ticks }
   }
 
   #moment(): Moment {

@@ -1,12 +1,18 @@
 import { deferred } from '../../../base/deferred.js'
 import type { ReadState } from '../../core/index.js'
 
+/** A read expires once both have passed. A stalled process counts no ticks, so it does not take its stall for a lost quorum. */
+export interface ReadDeadline {
+  readonly atMs: number
+  readonly atTick: number
+}
+
 interface Waiter {
   /** The round that confirms this read; 0 until it joins one. */
   round: number
   /** Index to be applied; known once confirmed. */
   index: number | undefined
-  readonly deadlineAtMs: number
+  readonly deadline: ReadDeadline
   settle(error?: unknown): void
 }
 
@@ -32,12 +38,12 @@ export class Reads {
   }
 
   /** @param index The read index, if already known. */
-  wait(deadlineAtMs: number, signal: AbortSignal | undefined, aborted: () => unknown, index?: number): Promise<void> {
+  wait(deadline: ReadDeadline, signal: AbortSignal | undefined, aborted: () => unknown, index?: number): Promise<void> {
     const { promise, resolve, reject } = deferred()
     const waiter: Waiter = {
       round: 0,
       index,
-      deadlineAtMs,
+      deadline,
       settle: (error) => {
         signal?.removeEventListener('abort', leave)
         if (error === undefined) resolve()
@@ -90,9 +96,9 @@ export class Reads {
     for (const waiter of done) waiter.settle()
   }
 
-  expire(nowMs: number, error: () => unknown): void {
+  expire(nowMs: number, tick: number, error: () => unknown): void {
     this.#fail(
-      this.#waiting.filter(({ deadlineAtMs }) => deadlineAtMs <= nowMs),
+      this.#waiting.filter(({ deadline }) => deadline.atMs <= nowMs && deadline.atTick <= tick),
       error,
     )
   }
