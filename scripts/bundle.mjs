@@ -4,7 +4,6 @@
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import ts from 'typescript'
 import { fewChunks } from './few-chunks.mjs'
@@ -37,16 +36,23 @@ const required = {
   debug: 'export default',
 }
 
+/** Packages that install 3.3 MB, of which skein uses a tenth. No public type may refer to them: a schema needs `@internal`. */
+const bundled = {
+  valibot: { module: 'dist/index.mjs', licence: 'LICENSE.md' },
+  yaml: { module: 'browser/index.js', licence: 'LICENSE' },
+}
+
 /** Needs the declarations that tsc wrote to dist/lib/. */
 export async function bundle(root) {
   const out = join(root, 'dist', 'npm')
   rmSync(out, { recursive: true, force: true })
   const published = { entryPoints: entries, splitting: true, outdir: out, chunkNames: '[name]-[hash]' }
-  await build({ ...common(root), ...published, plugins: [fewChunks, withoutComments, requiring, withValibot] })
+  await build({ ...common(root), ...published, plugins: [fewChunks, withoutComments, requiring, bundling] })
   // It runs in a container that sees no package.
   await build({ ...common(root), entryPoints: ['lib/files/mirror/skein-mover.ts'], outdir: out })
   dropBareImports(out)
-  copyFileSync(join(root, 'node_modules', 'valibot', 'LICENSE.md'), join(out, 'valibot.LICENSE.md'))
+  for (const [name, { licence }] of Object.entries(bundled))
+    copyFileSync(join(root, 'node_modules', name, licence), join(out, `${name}.${licence}`))
   for (const [name, exported] of Object.entries(required))
     writeFileSync(
       join(out, `${name}.js`),
@@ -67,7 +73,7 @@ export async function bundle(root) {
     outdir: join(root, 'dist', 'test'),
     entryNames: '[dir]/[name].bundle',
   }
-  await build({ ...common(root), ...restarted, plugins: [withoutComments, withValibot] })
+  await build({ ...common(root), ...restarted, plugins: [withoutComments, bundling] })
   const types = join(out, 'types')
   const copied = new Set()
   for (const [name, source] of Object.entries(entries)) {
@@ -111,11 +117,13 @@ function common(root) {
   }
 }
 
-/** Valibot installs 1.9 MB, of which skein uses a hundredth. A schema beside public types needs `@internal`. */
-const withValibot = {
-  name: 'with valibot',
+const bundling = {
+  name: 'bundling',
   setup({ onResolve }) {
-    onResolve({ filter: /^valibot$/ }, () => ({ path: fileURLToPath(import.meta.resolve('valibot')), sideEffects: false }))
+    onResolve({ filter: new RegExp(`^(${Object.keys(bundled).join('|')})$`) }, ({ path }) => ({
+      path: join(import.meta.dirname, '..', 'node_modules', path, bundled[path].module),
+      sideEffects: false,
+    }))
   },
 }
 

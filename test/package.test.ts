@@ -33,7 +33,7 @@ t.test('the type declarations reference no file outside the package', async (t) 
   for (const file of types) {
     const text = readFileSync(join(published, 'types', file), 'utf8')
     t.notOk(/["']valibot["']/.test(text), `${file} does not refer to valibot, which is bundled: mark its schemas @internal`)
-    t.notOk(/["']dockerode["']/.test(text), `${file} does not refer to dockerode, which users do not have`)
+    t.notOk(/["']dockerode["']|from ["']yaml["']/.test(text), `${file} does not refer to a package that users do not have`)
     for (const [, path] of text.matchAll(/\b(?:from|import)\s*\(?'(\.[^']+)\.js'/g))
       t.ok(existsSync(join(published, 'types', file, '..', `${path}.d.ts`)), `${file} refers to ${path}`)
   }

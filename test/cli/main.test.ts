@@ -62,5 +62,8 @@ t.test('--help loads neither links nor disk nor YAML', async (t) => {
     execFile(process.execPath, args, (_error, _stdout, stderr) => resolve(stderr))
   })
   t.match(loaded, /\/node_modules\/commander\//, 'the hooks see what is loaded')
-  for (const heavy of ['ws', 'classic-level', 'msgpackr', 'yaml', 'valibot']) t.notMatch(loaded, `/node_modules/${heavy}/`)
+  for (const heavy of ['ws', 'classic-level', 'msgpackr']) t.notMatch(loaded, `/node_modules/${heavy}/`)
+  // The bundler writes the path of each bundled module into a comment.
+  for (const url of loaded.split('\n').filter((each) => each.startsWith('file:')))
+    t.notOk(readFileSync(new URL(url), 'utf8').includes('// node_modules/yaml/'), url)
 })
