@@ -7,6 +7,7 @@ import { addClusterCommands } from './commands/cluster.js'
 import { addContextCommands } from './commands/context.js'
 import { addDashboardCommand } from './commands/dashboard.js'
 import { addDemoCommand } from './commands/demo.js'
+import { addDockerSocketCommand } from './commands/docker-socket.js'
 import { addDoctorCommand } from './commands/doctor.js'
 import { addDownCommand } from './commands/down.js'
 import { addDutyCommands } from './commands/duty.js'
@@ -57,6 +58,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addTopCommand(program, act)
   addHistoryCommands(program, act)
   addDashboardCommand(program, act)
+  addDockerSocketCommand(program, act)
   addKvCommands(program, act)
   addPayloadCommands(program, act)
   addNetworkCommands(program, act)

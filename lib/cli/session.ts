@@ -46,6 +46,7 @@ export class Session implements AsyncDisposable {
   readonly #forgetSignals: () => void
   #repair: Promise<void> | undefined
   #connected: Promise<Cluster & AsyncDisposable> | undefined
+  #dir: string | undefined
 
   constructor(world: CliWorld, options: SharedOptions) {
     this.world = world
@@ -100,6 +101,11 @@ export class Session implements AsyncDisposable {
     return namespace === undefined ? cluster : cluster.namespace(namespace)
   }
 
+  /** The directory of the peer that `cluster()` has asked. Undefined if it connected with a key or a join string. */
+  get dir(): string | undefined {
+    return this.#dir
+  }
+
   /** The namespace that the flags, the environment or the context name. Without one, the cluster takes that of the key, or `default`. */
   get namespace(): string | undefined {
     return this.options.allNamespaces
@@ -112,13 +118,16 @@ export class Session implements AsyncDisposable {
     if (context?.isImplied && existsSync(join(dataDir(this.world, {}), controlFile)))
       this.output.say(`(asking context ${context.name}; --dir .skein asks the peer of this directory)`)
     const { url, dir } = context === undefined ? await controlUrl(this.world, this.options) : { url: context.connect }
+    this.#dir = dir
+    // A peer writes a new key into its control file at each start, and before the last one expires.
+    const renewal = dir === undefined ? {} : { reread: async () => (await controlUrl(this.world, { dir })).url }
     // An abort ends only the attempt to connect. An aborted command still needs its connection to clean up.
     const connecting = new AbortController()
     const giveUp = (): void => connecting.abort(this.signal.reason)
     this.signal.addEventListener('abort', giveUp, { once: true })
     if (this.signal.aborted) giveUp()
     try {
-      return await this.world.connect(url, { ...o, signal: connecting.signal })
+      return await this.world.connect(url, { ...o, ...renewal, signal: connecting.signal })
     } catch (error) {
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
       // A killed peer leaves its control file behind.

@@ -61,7 +61,10 @@ export interface CliWorld {
   openInput?(mode: 'raw' | 'plain'): TypedInput
   /** Calls the listener with each signal and the number of signals so far. Returns a function that unsubscribes. */
   onSignal(heard: (signal: CliSignal, count: number) => void): () => void
-  connect(url: string, o: { readonly signal: AbortSignal; readonly discover?: boolean }): Promise<Cluster & AsyncDisposable>
+  connect(
+    url: string,
+    o: { readonly signal: AbortSignal; readonly discover?: boolean; readonly reread?: () => Promise<string> },
+  ): Promise<Cluster & AsyncDisposable>
   /** The socket of this host's Docker engine, if there is one. */
   findEngine?(): string | undefined
   createPeer(options: PeerOptions): Promise<PeerHandle>

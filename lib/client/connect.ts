@@ -21,6 +21,7 @@ import { NamespaceApis } from './namespace-apis.js'
  * is renewed as needed. The link keeps the process alive until `stop()`.
  * @param url A join string or an access key, `skein://TOKEN@host:port[,host:port]`, or the key string in a peer's control file
  * @param o With `discover`, the client also fails over to managers that the URL does not name. Without `logger`, warnings go to stderr.
+ * `reread` is asked for the current URL before each new link, as for a control file. If it rejects, the last URL stays.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BAD_JOIN_SECRET,
  * ERR_SKEIN_BAD_ACCESS_KEY, ERR_SKEIN_OTHER_CLUSTER,
  * ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_WIRE_VERSION
@@ -33,14 +34,21 @@ import { NamespaceApis } from './namespace-apis.js'
  */
 export async function connect(
   url: string,
-  o: { readonly signal?: AbortSignal; readonly discover?: boolean; readonly logger?: Logger } = {},
+  o: {
+    readonly signal?: AbortSignal
+    readonly discover?: boolean
+    readonly logger?: Logger
+    readonly reread?: () => Promise<string>
+  } = {},
 ): Promise<Client> {
-  refuseUnknown('connect', o, ['signal', 'discover', 'logger'], sharedOptions)
+  refuseUnknown('connect', o, ['signal', 'discover', 'logger', 'reread'], sharedOptions)
   if (typeof url !== 'string') throw invalidOption('url', `connect: expected a join string, got ${typeof url}`, undefined)
   if (o.logger !== undefined && !isLogger(o.logger)) throw invalidOption('logger', `connect: logger: ${loggerWords}`, undefined)
+  if (o.reread !== undefined && typeof o.reread !== 'function')
+    throw invalidOption('reread', 'connect: reread: expected a function that resolves with a URL', undefined)
   const logger = o.logger === undefined ? stderrLogger() : guarded(o.logger)
   new OptionWarnings(logger).flag('connect', 'discover', o.discover, 'only the managers in the URL are used')
-  const links = new ClientLinks(url)
+  const links = new ClientLinks(url, o.reread)
   const choice = new ManagerChoice(links)
   const linked = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
   const caller = new CallQueue(new PutGatherer(linked, systemClock), systemClock)

@@ -70,14 +70,14 @@ export function nodeRoutes(world: ApiWorld): readonly Route[] {
 
   async function remove({ ref, query, call }: ApiRequest) {
     const { id, role, becoming } = await find(ref, call)
-    // skein would remove a manager, but scripts for Swarm count on this refusal. A key that may not gets the cluster's own.
-    if (role === 'manager' && becoming === undefined && !(await world.rights()).isConfined) {
-      const words = `node ${id} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`
-      throw rpcError('FailedPrecondition', words)
-    }
-    await cluster.nodes.remove(id, { ...call, force: query.flag('force') }).catch((error: unknown) => {
-      const isUp = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'node is not down'
-      throw isUp ? rpcError('FailedPrecondition', `node ${id} is not down and can't be removed`) : error
+    // Scripts for Swarm count on `force` never removing a manager that runs.
+    const isManager = (becoming ?? role) === 'manager'
+    await cluster.nodes.remove(id, { ...call, force: query.flag('force') && !isManager }).catch((error: unknown) => {
+      if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) throw error
+      const ofManager = 'is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal'
+      if (isManager) throw rpcError('FailedPrecondition', `node ${id} ${ofManager}`)
+      if (error.detail.what !== 'node is not down') throw error
+      throw rpcError('FailedPrecondition', `node ${id} is not down and can't be removed`)
     })
     return empty()
   }

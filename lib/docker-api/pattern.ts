@@ -2,7 +2,7 @@
 import { badRequest } from './errors.js'
 
 const patternCharsMax = 256
-const atomForm = /(\\.|\[(?:\\.|[^\]\\])+\]|[^\\[(){}*+?^$|])([*+?]?)|[|^$]/y
+const atomForm = /(\\[\W_dDsSwW]|\[(?:\\.|[^\]\\])+\]|[^\\[(){}*+?^$|])([*+?]?)|[|^$]/y
 
 interface Step {
   readonly takes: RegExp | '^' | '$'

@@ -69,7 +69,8 @@ function routesOf({ cluster, rights }: ApiWorld, kind: PayloadKind, payloads: Se
     const { Name: name = '', Labels: labels = {}, Data: data = new Uint8Array(), Driver } = await body(payloadSpec)
     if (Driver?.Name) throw unsupported(`the secret driver ${Driver.Name}`, 'store the value itself with `skein secret create`')
     const { id } = await payloads.create({ name, labels, data }, call)
-    return json({ ID: id }, 201)
+    // The engine sends `ID`, and clients that were generated from its definition read `Id`.
+    return json({ ID: id, Id: id }, 201)
   }
 
   async function update({ ref, query, body, call }: ApiRequest) {

@@ -12,6 +12,8 @@ import type { SharedReads } from './shared-reads.js'
 export interface ApiWorld {
   /** Has the rights and the namespace of the server. The object stays the same across restarts of peers. */
   readonly cluster: Cluster
+  /** The id of the node on whose host the server runs. Undefined on a laptop. */
+  readonly node: string | undefined
   readonly clock: Clock
   readonly logger: Logger
   /** Aborts when the server stops. */

@@ -22,6 +22,8 @@ export interface DockerApiOptions {
   readonly listen?: string | undefined
   /** Required with `listen`, because a client's certificate is the only login. */
   readonly tls?: DockerApiTls | undefined
+  /** The id of the node that runs on this host. Without it, tasks have no addresses. Default: that of `cluster`, if it is a peer. */
+  readonly node?: string | undefined
   /** Default: warnings go to stderr. */
   readonly logger?: Logger | undefined
 }
@@ -48,13 +50,14 @@ export interface DockerApi extends AsyncDisposable {
 export async function serveDockerApi(cluster: Cluster, o: DockerApiOptions): Promise<DockerApi> {
   if (typeof cluster?.clusterStatus !== 'function')
     throw invalidOption('cluster', 'serveDockerApi: expected a peer or a client as the first argument', undefined)
-  refuseUnknown('serveDockerApi', o, ['path', 'listen', 'tls', 'logger'])
+  refuseUnknown('serveDockerApi', o, ['path', 'listen', 'tls', 'node', 'logger'])
   if (o?.logger !== undefined && !isLogger(o.logger))
     throw invalidOption('logger', `serveDockerApi: logger: ${loggerWords}`, undefined)
   const over = new AbortController()
   setMaxListeners(0, over.signal)
   const world: ApiWorld = {
     cluster,
+    node: o?.node ?? (cluster as { readonly id?: string }).id,
     clock: systemClock,
     logger: o?.logger === undefined ? stderrLogger() : guarded(o.logger),
     stopping: over.signal,

@@ -57,7 +57,8 @@ export function swarmRoutes(world: ApiWorld): readonly Route[] {
       reads.get('nodes', () => cluster.nodes.list()),
       cluster.services.list({}, call),
     ])
-    const self = nodes.items.find(({ id }) => id === status.node)
+    const selfId = world.node ?? status.node
+    const self = nodes.items.find(({ id }) => id === selfId)
     const { Architecture, OS } = platformOf({ description: self?.description })
     const managers = nodes.items.filter(({ role }) => role === 'manager')
     const running = services.items.reduce((sum, service) => sum + service.running, 0)
@@ -68,7 +69,7 @@ export function swarmRoutes(world: ApiWorld): readonly Route[] {
       )
     return {
       ID: status.cluster,
-      Name: status.name,
+      Name: self?.name ?? status.name,
       ServerVersion: serverVersion,
       Containers: running,
       ContainersRunning: running,
@@ -79,7 +80,7 @@ export function swarmRoutes(world: ApiWorld): readonly Route[] {
       NCPU: Math.ceil(total('cpuNanos') / 1e9),
       MemTotal: total('memoryBytes'),
       Swarm: {
-        NodeID: status.node,
+        NodeID: selfId,
         NodeAddr: hostOf({ address: self?.address ?? '' }),
         LocalNodeState: 'active',
         // Unlike Swarm's, a worker answers for the whole cluster too.

@@ -27,7 +27,7 @@ const refused: readonly (readonly [patterns: string, what: string, instead: stri
     'use `skein token rotate`, `skein ca rotate`, or `skein lock` in place of autolock',
   ],
   ['GET /swarm/unlockkey', 'unlock keys', "`skein lock` seals a peer's keys with a passphrase"],
-  ['POST /containers/create', 'containers outside services', 'use `docker service create`, `skein run` or `skein job run`'],
+  ['POST /containers/create', 'containers outside services', 'use `docker service create`, `skein run` or `skein service run`'],
   ['POST /containers/prune', 'pruning', 'skein removes the containers of ended tasks itself; see `skein task ls`'],
   [
     '* /containers/{id}/archive, GET /containers/{id}/export',

@@ -24,8 +24,8 @@ interface Definition {
   readonly paths: Record<string, Record<string, { readonly responses: Record<string, { readonly schema?: Schema }> }>>
 }
 
-/** Fields that a real engine sends at API 1.50 and the definition lacks, by the end of their path. */
-const undeclared: readonly string[] = []
+/** Fields that a real engine sends at API 1.50 and the definition lacks, by the end of their path. `^` is the root. */
+const undeclared: readonly string[] = ['^.ID']
 
 let definition: Definition | undefined
 
@@ -78,7 +78,7 @@ function check(given: Schema, value: unknown, path: string): readonly string[] {
     ...Object.entries(value).flatMap(([name, inner]) => {
       const field = properties?.[name] ?? (typeof others === 'object' ? others : undefined)
       if (field !== undefined) return check(field, inner, `${path}.${name}`)
-      const isKnown = properties === undefined || others === true || undeclared.some((end) => `${path}.${name}`.endsWith(end))
+      const isKnown = properties === undefined || others === true || undeclared.some((end) => `^${path}.${name}`.endsWith(end))
       return isKnown ? [] : [`${path}.${name} is unknown`]
     }),
   ]

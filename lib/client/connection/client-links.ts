@@ -43,8 +43,10 @@ type Dial = DialOptions & { readonly deadlineMs: number }
 
 /** Manages a client's links to the addresses in its URL. */
 export class ClientLinks implements ManagersInReach {
-  readonly #target: Target
-  readonly #seeds: Seeds
+  #url: string
+  readonly #reread: (() => Promise<string>) | undefined
+  #target: Target
+  #seeds: Seeds
   /** The resolved addresses of the URL, plus manager addresses learned from workers. */
   #known: string[] = []
   #discovered: readonly string[] = []
@@ -57,7 +59,9 @@ export class ClientLinks implements ManagersInReach {
   #ended: unknown
 
   /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
-  constructor(url: string) {
+  constructor(url: string, reread?: () => Promise<string>) {
+    this.#url = url
+    this.#reread = reread
     this.#target = targetOf(url)
     const { addresses, credentials } = this.#target
     this.#seeds = new Seeds(addresses, systemLookup, systemClock)
@@ -97,8 +101,9 @@ export class ClientLinks implements ManagersInReach {
       .map((address) => ({ address }))
   }
 
-  dial(address: string): Promise<Link> {
-    return this.#dialOne(address, { deadlineMs: promptMs, purpose: 'bulk' })
+  async dial(address: string): Promise<Link> {
+    await this.#renew()
+    return await this.#dialOne(address, { deadlineMs: promptMs, purpose: 'bulk' })
   }
 
   /** Keeps the addresses of all managers as fallbacks, until the client stops. Never rejects. */
@@ -117,6 +122,7 @@ export class ClientLinks implements ManagersInReach {
 
   async #dialShared(): Promise<Link> {
     try {
+      await this.#renew()
       const link = await this.#dialNext(promptMs)
       // An operator can do little through a worker, so do not reuse that link. The next call searches for a manager again.
       if (link.identity.role === 'manager' || !this.#needsManager) this.#current = link
@@ -124,6 +130,19 @@ export class ClientLinks implements ManagersInReach {
     } finally {
       this.#dialing = undefined
     }
+  }
+
+  /** Takes the key and the addresses of a URL that has changed. */
+  async #renew(): Promise<void> {
+    const url = await this.#reread?.().catch(() => undefined) // the peer is away, and other managers may accept the last key
+    if (url === undefined || url === this.#url) return
+    const next = targetOf(url)
+    // The pool holds the first credentials.
+    const { credentials } = this.#target
+    credentials.replace(next.credentials.state)
+    this.#url = url
+    this.#target = { ...next, credentials }
+    this.#seeds = new Seeds(next.addresses, systemLookup, systemClock)
   }
 
   async #dialNext(deadlineMs: number): Promise<Link> {

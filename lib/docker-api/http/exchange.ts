@@ -4,8 +4,9 @@ import { type IncomingMessage, type Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { messageOf } from '../../base/errors.js'
+import { forEngineOnly } from '../../base/own-socket.js'
 import { releaseVersion } from '../../base/version.js'
-import { dockerErrorOf } from '../errors.js'
+import { DockerError, dockerErrorOf } from '../errors.js'
 import { apiMinor } from '../meta.js'
 import { withoutValues } from '../rights.js'
 import type { Answer, ApiWorld, Route } from '../route.js'
@@ -32,6 +33,8 @@ export function answerRequests(server: Server, world: ApiWorld, routes: readonly
     // A reason of our own spares each request the stack trace of a DOMException.
     response.setHeaders(ownHeaders).on('close', () => over.abort(ended))
     try {
+      if (forEngineOnly.header in request.headers)
+        throw new DockerError(forEngineOnly.status, 'this is the socket of `skein docker-socket`, not of a Docker engine')
       const { route, ...parts } = find(request.method ?? '', request.url ?? '')
       const answer = await route.handle({
         ...parts,

@@ -1,11 +1,12 @@
 /** Opens the server's Unix socket or its TLS port. */
 import { once } from 'node:events'
-import { chmod, link, lstat, mkdtemp, rm } from 'node:fs/promises'
+import { chmod, link, lstat, mkdtemp, rm, utimes } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { dirname, join } from 'node:path'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { formatHostPort, parseHostPort } from '../../base/host-port.js'
+import { ownSocketMtime } from '../../base/own-socket.js'
 
 /** Each is PEM. */
 export interface DockerApiTls {
@@ -46,6 +47,7 @@ export async function listenOnSocket(path: string, serve: Serve): Promise<Listen
     try {
       await once(server.listen(join(hidden, innerName)), 'listening')
       await chmod(join(hidden, innerName), 0o660)
+      await utimes(join(hidden, innerName), new Date(), ownSocketMtime)
       await link(join(hidden, innerName), path)
     } finally {
       await rm(hidden, { recursive: true, force: true })

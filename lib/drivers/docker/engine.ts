@@ -5,6 +5,7 @@ import type { Duplex, Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { abortable } from '../../base/abort.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import { forEngineOnly } from '../../base/own-socket.js'
 
 export { findEngineSocket } from './socket.js'
 
@@ -168,7 +169,11 @@ export class Engine {
       method,
       socketPath: this.socket,
       path: query === undefined ? path : `${path}?${new URLSearchParams(definedIn(query))}`,
-      headers: { 'Content-Type': file === undefined ? 'application/json' : 'application/tar', ...headers },
+      headers: {
+        'Content-Type': file === undefined ? 'application/json' : 'application/tar',
+        [forEngineOnly.header]: '1',
+        ...headers,
+      },
       agent: this.#agent,
       signal,
     })
@@ -217,6 +222,10 @@ export class Engine {
 
   #explained(cause: unknown): Error {
     const statusCode = statusOf(cause)
+    if (statusCode === forEngineOnly.status) {
+      const words = `${this.socket} is the socket of \`skein docker-socket\`, not of a Docker engine; name the engine's with --docker`
+      return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: this.socket }, { cause })
+    }
     if (statusCode !== undefined) return Object.assign(new Error(messageOf(cause).trim()), { statusCode })
     const { code } = cause as NodeJS.ErrnoException
     const problem = code === 'EACCES' ? 'refuses this user; add the user to the group docker' : 'is down; start it'

@@ -3,7 +3,7 @@ import { SkeinError } from '../../base/errors.js'
 import { parseSubnet, type Subnet } from '../../model/subnet.js'
 import { lineBytesMax } from '../line-splitter.js'
 import { sharedMemory } from '../process/task-files.js'
-import { defaultSocket, findEngineSocket } from './socket.js'
+import { defaultSocket, engineHostIn, findEngineSocket } from './socket.js'
 import { defaultPools, subnetSize } from './subnets.js'
 
 export interface DockerDriverOptions {
@@ -58,7 +58,7 @@ const rules: Readonly<Record<keyof DockerDriverOptions, Rule>> = {
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function resolveDockerOptions(options: DockerDriverOptions): DockerSettings {
   // A remote DOCKER_HOST is refused below. Falling back to the local engine would be a surprise.
-  const socket = options.socket ?? findEngineSocket() ?? (process.env.DOCKER_HOST || defaultSocket)
+  const socket = options.socket ?? findEngineSocket() ?? engineHostIn(process.env) ?? defaultSocket
   for (const [option, got] of Object.entries({ ...options, socket })) {
     const rule = Object.hasOwn(rules, option) ? rules[option as keyof DockerDriverOptions] : undefined
     if (got === undefined || rule?.[1](got)) continue
