@@ -104,7 +104,7 @@ export type {
 } from './contract/stacks.js'
 export type { Status } from './contract/status.js'
 export type { PushOptions, StoredImage } from './contract/stored-images.js'
-export type { Task, Tasks, Why } from './contract/tasks.js'
+export type { Task, TaskAddresses, Tasks, Why } from './contract/tasks.js'
 export type { SubscribeOptions, Subscription, Topics } from './contract/topics.js'
 export type {
   ExportCall,

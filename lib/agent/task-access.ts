@@ -43,7 +43,7 @@ export class TaskAccess {
     request: Extract<TaskRequest, { type: 'exec' }>,
     caller: AbortSignal,
   ): AsyncGenerator<TaskAnswer, void> {
-    const { command, terminal, hasInput } = request
+    const { command, terminal, hasInput, env, workingDir, user } = request
     const unit = this.#unitWith('exec', task)
     const [namespace, id] = [this.#namespaceOf(task), this.#keyOf(task, request.id)]
     const own = [...this.#commands.values()].filter((each) => each.namespace === namespace).length
@@ -67,7 +67,7 @@ export class TaskAccess {
     }
     try {
       output.write({ type: 'started', task })
-      unit.exec(command, { signal: over, onOutput, terminal, input: hasInput ? input : undefined }).then(
+      unit.exec(command, { signal: over, onOutput, terminal, env, workingDir, user, input: hasInput ? input : undefined }).then(
         (code) => output.end({ type: 'exit', code }),
         (error: Error) => output.destroy(error),
       )

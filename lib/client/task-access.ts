@@ -30,16 +30,25 @@ export function taskAccess(caller: Pick<ControlCaller, 'stream'>): Pick<Tasks, '
   }
   return {
     async exec(ref, command, o = {}) {
-      refuseUnknown('tasks.exec', o, ['onOutput', 'input', 'terminal', 'signal'], sharedOptions)
-      const { input, terminal } = o
+      refuseUnknown(
+        'tasks.exec',
+        o,
+        ['onStart', 'onOutput', 'input', 'terminal', 'env', 'workingDir', 'user', 'signal'],
+        sharedOptions,
+      )
+      const { input, terminal, env, workingDir, user } = o
       const id = nanoid()
-      const request = checked({ type: 'exec', id, command, hasInput: input !== undefined, ...(terminal && { terminal }) })
+      const settings = Object.entries({ terminal: terminal || undefined, env, workingDir, user }).filter(
+        ([, value]) => value !== undefined,
+      )
+      const request = checked({ type: 'exec', id, command, hasInput: input !== undefined, ...Object.fromEntries(settings) })
       const over = new AbortController()
       const signal = o.signal === undefined ? over.signal : AbortSignal.any([o.signal, over.signal])
       try {
         for await (const answer of caller.stream('tasks.exec', { ref, request }, signal)) {
           if (answer.type === 'exit') return answer.code
           if (answer.type === 'output') await o.onOutput?.(answer.stream, answer.data)
+          if (answer.type === 'started') o.onStart?.()
           if (answer.type === 'started' && input)
             feed(answer.task, id, input, signal).catch((error: unknown) => over.abort(error))
         }

@@ -19,6 +19,7 @@ export function tasksOver({ caller, call, logs }: Calls): Tasks {
       return { items, version, stale }
     },
     why: (ref, o) => call('tasks.why', { ref }, o),
+    addresses: (node, tasks, o) => call('tasks.addresses', { node, tasks }, o),
     logs: (ref, o, ...extra) => logs('tasks.logs', { task: ref }, o, extra),
     ...taskAccess(caller),
   }

@@ -76,6 +76,17 @@ export interface Why {
 export interface TaskExecOptions extends Partial<Omit<ExecOptions, 'input'>> {
   /** Standard input, and new sizes of the terminal. Default: no input. */
   readonly input?: AsyncIterable<Uint8Array | string | TerminalSize> | undefined
+  /** Called when the task's node has accepted the command, before any output. */
+  readonly onStart?: (() => void) | undefined
+}
+
+export interface TaskAddresses {
+  /** IPv4 addresses by id. A task that does not run has none, and neither has a process that declares no port. */
+  readonly addresses: Readonly<Record<string, string>>
+  /** Why running tasks got no address. */
+  readonly obstacle?: string
+  /** True if a manager without a quorum answered. */
+  readonly stale?: boolean
 }
 
 export interface Tasks {
@@ -94,6 +105,13 @@ export interface Tasks {
   exec(ref: string, command: readonly string[], o?: TaskExecOptions): Promise<number>
   /** Measures a running container or process, which takes up to two seconds. @throws ERR_SKEIN_PRECONDITION */
   stats(ref: string, o?: Pick<Call, 'signal'>): Promise<UnitStats>
+  /**
+   * Gives running tasks of any node an address on `node`, which leads to the task until it ends. Programs on that host can dial the
+   * addresses, and so can its containers that share a network with the task. See docs/guides/names.md.
+   * @param tasks At most 10,000 ids. A service's id gets one address for all of its ready tasks.
+   * @throws ERR_SKEIN_NOT_FOUND (the node)
+   */
+  addresses(node: string, tasks: readonly string[], o?: Call): Promise<TaskAddresses>
   /** Yields the output of one task. */
   logs(ref: string, o?: LogSearchOptions): AsyncIterable<LogLine>
 }
@@ -139,6 +157,15 @@ export const taskVerbs = {
     access: 'everybody',
     keyRole: 'viewer',
     level: 1,
+  }),
+  'tasks.addresses': verb({
+    params: v.strictObject({ node: ref, tasks: v.pipe(v.array(ref), v.maxLength(10_000, 'expected at most 10,000 tasks')) }),
+    result: returns<TaskAddresses>(),
+    effect: 'read',
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 5,
   }),
   'tasks.exec': verb({
     params: v.strictObject({ ref, request: taskRequestSchema }),

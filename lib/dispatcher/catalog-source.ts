@@ -112,11 +112,21 @@ export class CatalogSource {
   }
 }
 
+/** Whether the proxies can pass connections to the service, by id, and to that task of it. */
+export function isInCatalog(view: View, service: string, task?: Task): boolean {
+  return reachableSpecOf(view, service) !== undefined && (task === undefined || taskEntryOf(view, task) !== undefined)
+}
+
 /** A container may listen on any port of its own address. Other tasks are reached only on the ports that they declare. */
-function serviceEntryOf(view: View, id: string): CatalogService | undefined {
+function reachableSpecOf(view: View, id: string): ResolvedServiceSpec | undefined {
   const service = view.service(id)
   const spec = service && view.spec(id, service.specVersion)
-  if (spec === undefined || (spec.ports === undefined && !isContainer(spec.task))) return undefined
+  return spec !== undefined && (spec.ports !== undefined || isContainer(spec.task)) ? spec : undefined
+}
+
+function serviceEntryOf(view: View, id: string): CatalogService | undefined {
+  const [service, spec] = [view.service(id), reachableSpecOf(view, id)]
+  if (spec === undefined) return undefined
   const { task, ports = [], drainMs } = spec
   const { namespace, networks, container: { aliases } = {} } = task
   const names = namespace === undefined ? namesOf(spec) : { name: id, tenant: { namespace, ...namesOf(spec) } }

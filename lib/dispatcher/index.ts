@@ -5,6 +5,7 @@
  * Source: Docker Swarm's dispatcher.
  * @module
  */
+export { isInCatalog } from './catalog-source.js'
 export { Dispatcher } from './dispatcher.js'
 export type { HeartbeatSettings } from './heartbeat.js'
 export type { Member } from './node-verdicts.js'

@@ -142,6 +142,12 @@ export interface ExecOptions {
   readonly input?: AsyncIterable<Uint8Array | TerminalSize> | undefined
   /** Runs the command on a terminal of this size. All output then counts as stdout. */
   readonly terminal?: TerminalSize | undefined
+  /** Variables for the command, which win over those of the task. */
+  readonly env?: Readonly<Record<string, string>> | undefined
+  /** An absolute directory in which the command starts. Default: that of the task. */
+  readonly workingDir?: string | undefined
+  /** For a container: `name`, `uid` or `uid:gid`. Default: the container's user. */
+  readonly user?: string | undefined
 }
 
 export interface UnitStats {

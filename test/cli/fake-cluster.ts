@@ -312,6 +312,7 @@ function plainCalls(state: FakeState): PlainCalls {
     tasks: {
       exec: () => Promise.reject(new Error('the fake cluster runs no commands')),
       stats: unmeasured,
+      addresses: unmeasured,
       async get(ref) {
         heard('tasks.get', ref)
         return find('task', state.tasks, ref)

@@ -25,7 +25,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^(volumes\.evacuate|blobs\.check)$/, 'the cluster’s admin'],
   [/^(status|watch|access\.self|namespaces\.(get|list))$/, keyRoles],
   [
-    /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|(configs|images|certificates|problems)\.list|tasks\.(stats|why))$/,
+    /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|(configs|images|certificates|problems)\.list|tasks\.(addresses|stats|why))$/,
     [viewer, deployer, admin],
   ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints|planRebalance)$/, [viewer, deployer, admin]],

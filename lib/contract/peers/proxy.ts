@@ -11,6 +11,8 @@ export type ProxyRequest =
   | { readonly type: 'canaries' }
   /** Asks for how long these services, by id, have had no request and no open connection. */
   | { readonly type: 'idle'; readonly services: readonly string[] }
+  /** Asks for addresses on the node that lead to these tasks or services, by id. */
+  | { readonly type: 'addresses'; readonly tasks: readonly string[] }
   /** Asks whether a local task accepts connections. */
   | { readonly type: 'probe'; readonly task: string; readonly port: TaskPort }
 
@@ -19,7 +21,7 @@ export interface ProxyAnswer {
   /** In the order of the request's services. */
   readonly idleMs?: readonly number[] | undefined
   readonly problem?: string | undefined
-  /** The node's addresses at which the listener is reached. */
+  /** The node's addresses at which the listener is reached. For tasks, in the order of the request, with '' for none. */
   readonly addresses?: readonly string[] | undefined
 }
 

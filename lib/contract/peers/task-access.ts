@@ -16,12 +16,21 @@ const piece = v.pipe(
   v.maxLength(pieceBytesMax),
 )
 
-const command = v.pipe(v.array(v.pipe(v.string(), v.excludes('\0'))), v.nonEmpty('expected a command'), v.maxLength(1024))
+const text = v.pipe(v.string(), v.excludes('\0'))
+
+const command = v.pipe(v.array(text), v.nonEmpty('expected a command'), v.maxLength(1024))
+
+/** Nodes before level 5 would ignore these, so the leader refuses them for such a node. */
+const settings = {
+  env: v.exactOptional(v.record(v.pipe(v.string(), v.regex(/^[^=\0]+$/, 'expected the name of a variable')), text)),
+  workingDir: v.exactOptional(v.pipe(text, v.startsWith('/', 'expected an absolute path'))),
+  user: v.exactOptional(v.pipe(text, v.nonEmpty(), v.maxLength(255))),
+}
 
 const amount = v.pipe(v.number(), v.finite())
 
 export const taskRequestSchema = v.variant('type', [
-  v.object({ type: v.literal('exec'), id, command, terminal: v.exactOptional(size), hasInput: v.boolean() }),
+  v.object({ type: v.literal('exec'), id, command, terminal: v.exactOptional(size), hasInput: v.boolean(), ...settings }),
   // Null ends the input.
   v.object({ type: v.literal('input'), id, item: v.nullable(v.union([piece, size])) }),
   v.object({ type: v.literal('stats') }),

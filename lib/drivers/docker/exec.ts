@@ -18,12 +18,14 @@ export async function execIn(
   command: readonly string[],
   options: ExecOptions,
 ): Promise<number> {
-  const { signal, input, terminal, isProbe } = options
-  const Env = isProbe ? [`${probeVariable}=${randomUUID()}`] : []
+  const { signal, input, terminal, isProbe, env = {}, workingDir, user } = options
+  const marks = isProbe ? [`${probeVariable}=${randomUUID()}`] : []
   const body = {
     ...screenOf(terminal),
     Cmd: command,
-    Env,
+    Env: [...Object.entries(env).map(([name, value]) => `${name}=${value}`), ...marks],
+    WorkingDir: workingDir,
+    User: user,
     AttachStdin: input !== undefined,
     AttachStdout: true,
     AttachStderr: true,
@@ -33,7 +35,7 @@ export async function execIn(
     return await attend(engine, Id, options)
   } catch (error) {
     // If this fails, the container or its engine has ended, and the probe with it.
-    for (const setting of Env) await endProbe(engine, container, Id, setting).catch(() => undefined)
+    for (const setting of marks) await endProbe(engine, container, Id, setting).catch(() => undefined)
     throw error
   }
 }

@@ -133,6 +133,7 @@ export class NodeProxy {
     this.#traffic = new TrafficReports(this.#context, (byId) => peer('reportTraffic', process.pid, byId))
     this.#published = new PublishedPorts(this.#context)
     this.#virtual = new VirtualNetworks(
+      node,
       this.#context,
       new Wall({
         node,
@@ -341,7 +342,7 @@ export class NodeProxy {
     for (const part of this.#parts) part.finish?.()
     await this.#drains.ofNode()
     await this.#trace.flush()
-    await Promise.all([this.#tunnels.end(), this.#virtual.freeze()])
+    await Promise.all([this.#tunnels.end(), this.#virtual.end()])
   }
 
   /** Closes every socket at once. */

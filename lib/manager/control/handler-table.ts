@@ -28,6 +28,7 @@ import { routeHandlers } from './routes.js'
 import { serviceHandlers } from './services.js'
 import { storedImageHandlers } from './stored-images.js'
 import { accessTask } from './task-access.js'
+import { taskAddresses } from './task-addresses.js'
 import { taskHandlers } from './tasks.js'
 import { topicHandlers } from './topics.js'
 import { transferHandlers } from './transfers.js'
@@ -98,6 +99,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     watch: (params, context) => watch(world, params, context),
     logs: (params, context) => logs(world, params, context),
     backup: (key, { signal }) => backup(world, key, signal),
+    'tasks.addresses': (params, context) => taskAddresses(world, params, context),
     'tasks.exec': (params, context) => accessTask(world, params, context),
     'tasks.stats': (params, context) => accessTask(world, params, context),
   }

@@ -25,6 +25,12 @@ export async function* accessTask(
   if (node.state === 'down') throw refusal(`its node ${node.name} is down`, 'task is not running')
   if (askTask === undefined || (softwareOf(node)?.level ?? 1) < 3)
     throw refusal(`the release on its node ${node.name} has no ${request.type}; upgrade that node`, 'driver')
+  const hasSettings = request.type === 'exec' && (request.env ?? request.workingDir ?? request.user) !== undefined
+  if (hasSettings && (softwareOf(node)?.level ?? 1) < 5)
+    throw refusal(
+      `the release on its node ${node.name} has no env, workingDir and user for a command; upgrade that node`,
+      'driver',
+    )
   yield* askTask(node.id, taskId(task), request, signal)
 }
 

@@ -30,7 +30,7 @@ export function taskHandlers(
   view: () => View,
   world: TaskHandlersWorld,
   silence: () => LiveFacts['isSilent'] = () => undefined,
-): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb>> {
+): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb | 'tasks.addresses'>> {
   const facts = (): TaskHandlersWorld => ({ ...world, isSilent: silence() })
   return {
     'tasks.list': async ({ after, ...filter }, context) => {

@@ -1,4 +1,4 @@
-/** A proxy's answers to the leader: holds, ACME challenges, and the checks of `skein why`. */
+/** A proxy's answers to the leader: holds, ACME challenges, addresses for tasks, and the checks of `skein why`. */
 import { once } from 'node:events'
 import { networkInterfaces } from 'node:os'
 import { messageOf } from '../../../base/errors.js'
@@ -17,7 +17,7 @@ const probeMs = 1_500
 export async function answerLeader(
   context: ProxyContext,
   http: HttpRoutes,
-  direct: DirectConnections,
+  virtual: DirectConnections & { addressesOf(tasks: readonly string[]): Promise<ProxyAnswer> },
   request: ProxyRequest,
 ): Promise<ProxyAnswer> {
   switch (request.type) {
@@ -32,7 +32,9 @@ export async function answerLeader(
     case 'canaries':
       return { canaries: context.dialer.canaries.reports() }
     case 'idle':
-      return { idleMs: await idleMsOf(context, direct, request.services) }
+      return { idleMs: await idleMsOf(context, virtual, request.services) }
+    case 'addresses':
+      return await virtual.addressesOf(request.tasks)
     case 'probe':
       return await probe(context, request)
   }

@@ -23,6 +23,10 @@ export class AddressBook {
     return this.#owners
   }
 
+  has(owner: string): boolean {
+    return this.#addresses.has(owner)
+  }
+
   /** Assigns an address on first use. Undefined if none is free. */
   addressOf(owner: string): string | undefined {
     const known = this.#addresses.get(owner)

@@ -1,5 +1,6 @@
 /** Makes the kernel deliver a bridge's virtual addresses to the proxy, through the programs `ip` and `iptables`. */
 import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import { formatSubnet } from '../../../model/subnet.js'
@@ -16,6 +17,19 @@ export const deviceForm = /^\w[-\w.]{0,14}$/
 export async function claimRange(bridge: NetworkBridge): Promise<void> {
   if (!deviceForm.test(bridge.device)) throw new Error('the name of a bridge may have only letters, digits, -, _ and .')
   await route('replace', bridge)
+}
+
+export function hasDevice(device: string): boolean {
+  return existsSync(`/proc/sys/net/ipv4/conf/${device}`)
+}
+
+/** A bridge without ports carries no packets. It only holds the route of a range, and marks the range's chains as in use. */
+export async function addDevice(device: string): Promise<void> {
+  await run('ip', ['link', 'add', device, 'up', 'type', 'bridge'])
+}
+
+export async function removeDevice(device: string): Promise<void> {
+  await run('ip', ['link', 'delete', device])
 }
 
 /** Without br_netfilter a direct connection is routed, which the engine normally switches on. */

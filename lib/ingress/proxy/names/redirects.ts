@@ -33,13 +33,18 @@ export class Redirects {
   }
 
   /** Runs no program if nothing has changed. Calls must not overlap. */
-  async set(matches: readonly Match[], owners: Rules['owners'], direct: Rules['direct']): Promise<void> {
+  async set(
+    matches: readonly Match[],
+    owners: Rules['owners'],
+    direct: Rules['direct'],
+    admitted?: Rules['admitted'],
+  ): Promise<void> {
     if (this.#installed === undefined) await claimRange(this.#bridge)
     const wanted = new Map(matches.map((match) => [keyOf(match), match]))
     for (const [key, match] of wanted) if (!this.#open.has(key)) await this.#listen(match)
     if (this.#isClosed) return this.close()
     const redirects = [...this.#open].flatMap(([key, { match, toPort }]) => (wanted.has(key) ? { match, toPort } : []))
-    const rules = { owners: new Map(owners), redirects, direct }
+    const rules = { owners: new Map(owners), redirects, direct, admitted }
     if (!isDeepStrictEqual(rules, this.#installed)) await install(this.#bridge, rules)
     this.#installed = rules
     this.#closeExcept(wanted)

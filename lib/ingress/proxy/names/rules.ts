@@ -28,6 +28,8 @@ export interface Rules {
   readonly redirects: readonly { readonly match: Match; readonly toPort: number }[]
   /** `clients` are the addresses that may use these ports. Undefined means the whole bridge. */
   readonly direct?: { readonly ports: readonly DirectPort[]; readonly clients: readonly string[] | undefined } | undefined
+  /** Other bridges whose containers may use the addresses. */
+  readonly admitted?: readonly NetworkBridge[] | undefined
 }
 
 const prefix = 'SKEIN-'
@@ -36,7 +38,7 @@ const tables = ['nat', 'filter'] as const
 type Table = (typeof tables)[number]
 
 /** The input for `iptables-restore --noflush` that replaces the bridge's rules. @param saved The output of iptables-save. */
-export function installScript(bridge: NetworkBridge, { owners, redirects, direct }: Rules, saved: string): string {
+export function installScript(bridge: NetworkBridge, { owners, redirects, direct, admitted = [] }: Rules, saved: string): string {
   const chain = prefix + bridge.device
   const redirect = ({ match, toPort }: Rules['redirects'][number]): string => {
     const which = 'port' in match ? `-d ${match.address}/32 -p ${match.protocol} --dport ${match.port}` : `-p ${match.protocol}`
@@ -54,6 +56,8 @@ export function installScript(bridge: NetworkBridge, { owners, redirects, direct
       // The kernel does not translate a stray segment of a direct connection. This machine would answer it with a reset.
       ...(direct === undefined ? [] : ['-p tcp -m conntrack --ctstate INVALID -j DROP']),
       `-i ${bridge.device} -j ACCEPT`,
+      // The proxy knows a container by its source address, so no container may use the addresses of another bridge.
+      ...admitted.map(({ device, subnet }) => `-s ${formatSubnet(subnet)} -i ${device} -j ACCEPT`),
       '-i lo -j ACCEPT',
       '-j DROP',
     ],

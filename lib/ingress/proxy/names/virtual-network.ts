@@ -1,23 +1,18 @@
 /** Serves one bridge: its DNS server, and every port of its virtual addresses. */
-import type { AddressInfo, Socket } from 'node:net'
 import { messageOf } from '../../../base/errors.js'
-import { namesOn, portByNumber } from '../../../discovery/index.js'
-import { dnsAddressOf, type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
+import { namesOn } from '../../../discovery/index.js'
+import { dnsAddressOf, type NetworkBridge } from '../../../drivers/container-names.js'
 import type { CatalogService } from '../../../model/catalog.js'
-import { type Destination, destinationAt } from '../../destination.js'
 import type { ProxyContext } from '../context.js'
-import { forwardTcp } from '../forward-tcp.js'
-import { forwardUdp } from '../forward-udp.js'
-import { reset } from '../splice.js'
-import { AddressBook } from './address-book.js'
+import type { AddressBook } from './address-book.js'
 import type { NetworkView } from './answer-name.js'
 import { type Containers, isOn } from './containers.js'
 import type { DirectPaths } from './direct-paths.js'
 import type { DnsServer } from './dns-server.js'
 import { isForwarding } from './firewall.js'
-import { OriginalPorts } from './original-port.js'
-import { keyOf, type Listener, Redirects } from './redirects.js'
-import { type DirectPort, type Match, type Rules, readRules, type VirtualPort } from './rules.js'
+import type { Redirects } from './redirects.js'
+import type { DirectPort, Rules, VirtualPort } from './rules.js'
+import { rulesMax, VirtualPorts } from './virtual-ports.js'
 
 export interface NetworkWorld {
   readonly context: ProxyContext
@@ -28,8 +23,6 @@ export interface NetworkWorld {
   changed(): void
 }
 
-/** Ports with a rule of their own: this many that were used last, and as many declared UDP ports. Other ports cost a lookup. */
-const rulesMax = 512
 const protocols = ['tcp', 'udp'] as const
 
 export class VirtualNetwork implements NetworkView {
@@ -38,9 +31,7 @@ export class VirtualNetwork implements NetworkView {
   names: NetworkView['names'] = new Map()
   readonly #world: NetworkWorld
   readonly #book: AddressBook
-  readonly #originals = new OriginalPorts()
-  /** In order of use. */
-  readonly #used: Map<string, VirtualPort>
+  readonly #ports: VirtualPorts
   /** By name. */
   #services = new Map<string, CatalogService>()
   #hasWarned = false
@@ -51,13 +42,17 @@ export class VirtualNetwork implements NetworkView {
 
   /** @param saved The output of iptables-save, which may hold the addresses that an earlier proxy handed out. */
   constructor(bridge: NetworkBridge, saved: string, world: NetworkWorld) {
-    const { owners, ports } = readRules(bridge.device, saved)
     this.bridge = bridge
-    this.redirects = new Redirects(bridge, world.context.sockets, (listener, match) => this.#serve(listener, match))
     this.#world = world
-    this.#book = new AddressBook(virtualRangeOf(bridge), owners)
-    this.#used = new Map(ports.map((port) => [keyOf(port), port]))
-    this.#isTakingOver = ports.length > 0
+    this.#ports = new VirtualPorts(bridge, saved, {
+      ...world,
+      serviceOf: (owner) => this.#serviceOf(owner),
+      admits: (client) => this.#admits(client),
+      proxied: (service) => world.direct.noteProxied(service),
+    })
+    this.redirects = this.#ports.redirects
+    this.#book = this.#ports.book
+    this.#isTakingOver = this.#ports.isInherited
   }
 
   readServices(all: readonly CatalogService[]): void {
@@ -93,11 +88,10 @@ export class VirtualNetwork implements NetworkView {
   /** Brings listeners and rules up to date. Calls must not overlap. */
   async sync(): Promise<void> {
     // A restarted peer has containers before it has the catalog.
-    if (this.#services.size > 0) this.#book.keepOnly((owner) => this.#serviceOf(owner) !== undefined)
-    for (const [key, { address }] of this.#used) if (!this.#book.owners.has(address)) this.#used.delete(key)
+    if (this.#services.size > 0) this.#ports.prune()
     const always = protocols.flatMap((protocol) => [{ protocol, address: dnsAddressOf(this.bridge), port: 53 }, { protocol }])
     const direct = await this.#direct()
-    const matches = [...always, ...this.#declaredUdp(), ...this.#used.values()]
+    const matches = [...always, ...this.#declaredUdp(), ...this.#ports.used()]
     try {
       await this.redirects.set(matches, this.#book.owners, direct)
     } catch (error) {
@@ -135,69 +129,11 @@ export class VirtualNetwork implements NetworkView {
     return declared.slice(0, rulesMax)
   }
 
-  #serve(listener: Listener, match: Match): void {
-    const { context, dns } = this.#world
-    const isDns = 'port' in match && match.address === dnsAddressOf(this.bridge)
-    const at = listener.address() as AddressInfo
-    const destinationOf = async (address = '', port = 0): Promise<Destination | undefined> => {
-      if (this.bridge.isShared && !(await this.#isTask(address))) return undefined
-      const client = this.#world.containers.at(address)
-      if (client !== undefined && !isOn(client, this.bridge)) return undefined
-      return this.#destinationOf('port' in match ? match : await this.#lookUp({ protocol: match.protocol, address, port }, at))
-    }
-    const forward = async (client: Socket): Promise<void> => {
-      const to = await destinationOf(client.remoteAddress, client.remotePort)
-      if (to === undefined) reset(client)
-      else forwardTcp(context, client, { ...to, carries: 'session' })
-    }
-    listener.on('error', () => context.counters.add('socket_errors'))
-    if (!('send' in listener))
-      listener.on('connection', (client) => {
-        if (context.listeners.admit(client)) void (isDns ? dns.serveTcp(client) : forward(client))
-      })
-    else if (isDns) dns.serveUdp(listener)
-    else forwardUdp(context, listener, ({ address, port }) => destinationOf(address, port))
-  }
-
-  async #isTask(address: string): Promise<boolean> {
+  async #admits(address: string): Promise<boolean> {
     const { containers } = this.#world
-    await containers.waitFor(address)
-    return containers.at(address) !== undefined
-  }
-
-  async #lookUp(from: VirtualPort, listener: AddressInfo): Promise<VirtualPort | undefined> {
-    const { context, containers } = this.#world
-    context.counters.add('port_lookups')
-    // A read can skip rows of a table that changes meanwhile.
-    for (let attempt = 0; attempt < 3; attempt++) {
-      const tracked = await this.#originals.tracked(from, listener)
-      if (tracked !== undefined) return tracked
-      await containers.waitFor(from.address)
-      const connected = await this.#originals.connected(from, containers.at(from.address)?.running?.pid ?? process.pid)
-      const virtual = connected.filter(({ address }) => this.#book.owners.has(address))
-      if (virtual.length === 1) return virtual[0]
-    }
-    return undefined
-  }
-
-  #destinationOf(to: VirtualPort | undefined): Destination | undefined {
-    const owner = (to && this.#book.owners.get(to.address)) ?? ''
-    const service = this.#serviceOf(owner)
-    if (to === undefined || service === undefined) {
-      this.#world.context.counters.add('unserved')
-      return undefined
-    }
-    this.#noteUse(to)
-    if (to.protocol === 'tcp') this.#world.direct.noteProxied(service.id)
-    const task = owner === service.name ? undefined : owner
-    return { ...destinationAt(service, portByNumber(service, to.protocol, to.port)), task }
-  }
-
-  #noteUse(port: VirtualPort): void {
-    const isKnown = this.#used.delete(keyOf(port))
-    this.#used.set(keyOf(port), port)
-    if (this.#used.size > rulesMax) this.#used.delete(this.#used.keys().next().value as string)
-    if (!isKnown) this.#world.changed()
+    if (this.bridge.isShared) await containers.waitFor(address)
+    const client = containers.at(address)
+    return client === undefined ? !this.bridge.isShared : isOn(client, this.bridge)
   }
 
   /** Undefined once the owner has ended or left this network. */

@@ -1,7 +1,8 @@
-/** Names for containers: keeps a virtual network on each bridge that a container of this node uses. */
+/** Names for containers: keeps a virtual network on each bridge that a container of this node uses, and the range for tasks. */
 
 import { messageOf } from '../../../base/errors.js'
 import { limited } from '../../../base/limited.js'
+import type { ProxyAnswer } from '../../../contract/peers/proxy.js'
 import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
 import type { Activity } from '../drain-rules.js'
@@ -12,6 +13,7 @@ import { DirectPaths } from './direct-paths.js'
 import { DnsServer, type Resolution, type Zone } from './dns-server.js'
 import { deviceForm, savedRules, sweep, uninstall } from './firewall.js'
 import { isInstalled } from './rules.js'
+import { TaskRange } from './task-range.js'
 import { VirtualNetwork } from './virtual-network.js'
 import type { Wall } from './wall.js'
 
@@ -25,6 +27,7 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   readonly #wall: Wall
   readonly #containers = new Containers()
   readonly #direct: DirectPaths
+  readonly #range: TaskRange
   /** By device. */
   readonly #networks = new Map<string, VirtualNetwork>()
   readonly #inTurn = limited(1)
@@ -32,12 +35,21 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   #due: NodeJS.Timeout | undefined
   /** The rules belong to the next proxy. */
   #isFrozen = false
+  /** No successor has taken the rules over. */
+  #endsLast = false
 
-  constructor(context: ProxyContext, wall: Wall) {
+  constructor(node: string, context: ProxyContext, wall: Wall) {
     this.#wall = wall
     this.#context = context
     this.#direct = new DirectPaths(context, this.#containers, () => this.refresh())
-    context.listeners.isStray = (client) => this.#networks.size > 0 && this.#isVirtual(client.localAddress)
+    this.#range = new TaskRange({
+      node,
+      context,
+      containers: this.#containers,
+      bridges: () => this.#served(),
+      changed: () => this.refresh(),
+    })
+    context.listeners.isStray = (client) => this.#isInUse && this.#isVirtual(client.localAddress)
     context.catalog.observe(({ services, removed }) => {
       if (services.length + removed.length === 0) return
       for (const network of this.#networks.values()) network.readServices(context.catalog.services())
@@ -59,8 +71,19 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
     })
   }
 
+  /** Answers with the addresses in the order of `tasks`, and with '' for a task that gets none. */
+  async addressesOf(tasks: readonly string[]): Promise<ProxyAnswer> {
+    await this.#range.awaitCatalog(tasks)
+    return await this.#inTurn(async () => {
+      if (this.#isFrozen) throw new Error('its proxy is ending')
+      const answer = await this.#range.assign(tasks)
+      await this.#syncWall()
+      return answer
+    })
+  }
+
   refresh(): void {
-    if (this.#networks.size === 0) return
+    if (!this.#isInUse) return
     const sync = (): Promise<void> => {
       this.#due = undefined
       return this.#sync(this.#bridges().values())
@@ -91,19 +114,35 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   /** A successor that has failed may have written its own rules. */
   thaw(): void {
     if (this.#isFrozen) for (const { redirects } of this.#networks.values()) redirects.forget()
+    if (this.#isFrozen) this.#range.check()
     this.#isFrozen = false
   }
 
   finish(): void {
-    void this.freeze()
+    void this.#inTurn(async () => {
+      this.#endsLast ||= !this.#isFrozen
+      this.#isFrozen = true
+    })
     clearInterval(this.#repairs)
     for (const { redirects } of this.#networks.values()) redirects.close()
+    this.#range.stopListening()
+  }
+
+  /** Call after `finish`. Containers may outlast the proxy, so their bridges keep their rules. The range for tasks goes. */
+  end(): Promise<void> {
+    return this.#inBackground(async () => {
+      if (this.#endsLast) await this.#range.close()
+    })
+  }
+
+  get #isInUse(): boolean {
+    return this.#networks.size > 0 || this.#range.isInUse
   }
 
   /** While the rules are missing, `api:80` arrives at the published port 80, which may belong to another service. */
   #isVirtual(localAddress = ''): boolean {
     const address = localAddress.replace(/^::ffff:/, '')
-    return [...this.#networks.values()].some((network) => network.hasAddress(address))
+    return [this.#range, ...this.#networks.values()].some((network) => network.hasAddress(address))
   }
 
   #bridges(): ReadonlyMap<string, NetworkBridge> {
@@ -122,12 +161,20 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
         failures.push(error)
       }
     }
+    // No container may fail to start because of the addresses for tasks.
+    await this.#range.sync().catch((error: unknown) => {
+      this.#context.warn(`could not update the addresses of tasks: ${messageOf(error)}`)
+    })
     await this.#syncWall()
     if (failures.length > 0) throw failures[0]
   }
 
   #syncWall(): Promise<void> {
-    return this.#wall.sync([...this.#networks.values()].flatMap(({ bridge }) => (deviceForm.test(bridge.device) ? bridge : [])))
+    return this.#wall.sync(this.#served(), this.#range.subnet)
+  }
+
+  #served(): readonly NetworkBridge[] {
+    return [...this.#networks.values()].flatMap(({ bridge }) => (deviceForm.test(bridge.device) ? bridge : []))
   }
 
   async #open(bridge: NetworkBridge): Promise<VirtualNetwork> {
@@ -174,10 +221,11 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
   }
 
   async #repair(): Promise<void> {
-    if (this.#containers.all.size === 0 || this.#isFrozen) return
+    if ((this.#containers.all.size === 0 && !this.#range.isInUse) || this.#isFrozen) return
     await this.#direct.sample()
     const saved = await savedRules()
     for (const [device, { redirects }] of this.#networks) if (!isInstalled(device, saved)) redirects.forget()
+    this.#range.check(saved)
     this.#wall.check(saved)
     await this.#sync(this.#bridges().values())
   }

@@ -18,6 +18,8 @@ export interface WallPlan {
   readonly nodes: readonly string[]
   /** The ports of a node that a namespace's containers may use. */
   readonly open: readonly { readonly protocol: Protocol; readonly port: number }[]
+  /** The subnet of the node's addresses for tasks. The proxy decides which container reaches which of them. */
+  readonly taskRange?: string | undefined
 }
 
 const hooks = ['PREROUTING', 'FORWARD'] as const
@@ -39,7 +41,7 @@ export function wallScript(node: string, plan: WallPlan, saved: string): string 
   return `${['*mangle', ...lines, 'COMMIT'].join('\n')}\n`
 }
 
-function rulesOf(node: string, { walled, others, nodes, open }: WallPlan): readonly string[] {
+function rulesOf(node: string, { walled, others, nodes, open, taskRange }: WallPlan): readonly string[] {
   const [arriving, passing, out, toNode, toOthers] = parts.map((part) => chainOf(node, part))
   const opened = (['tcp', 'udp'] as const).flatMap((protocol) => {
     const ports = [...new Set(open.flatMap((each) => (each.protocol === protocol && each.port > 0 ? each.port : [])))]
@@ -55,6 +57,7 @@ function rulesOf(node: string, { walled, others, nodes, open }: WallPlan): reado
       `-A ${arriving} -d ${range} -i ${device} -j RETURN`,
       `-A ${arriving} -i ${device} -g ${out}`,
     ]),
+    ...(taskRange === undefined ? [] : [`-A ${out} -d ${taskRange} -j RETURN`]),
     `-A ${out} -m addrtype --dst-type LOCAL -g ${toNode}`,
     ...nodes.map((address) => `-A ${out} -d ${address}/32 -g ${toNode}`),
     ...opened,

@@ -1,5 +1,4 @@
 /** Keeps the containers of namespaces away from other bridges, and from those ports of all nodes that are not public. */
-import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { isIPv4 } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
@@ -9,7 +8,7 @@ import type { CatalogService } from '../../../model/catalog.js'
 import type { HttpPorts } from '../../../model/http-route.js'
 import { formatSubnet } from '../../../model/subnet.js'
 import { ignore } from '../splice.js'
-import { restore, savedRules } from './firewall.js'
+import { hasDevice, restore, savedRules } from './firewall.js'
 import { type WalledBridge, type WallPlan, walledIn, wallScript } from './wall-rules.js'
 
 export interface WallWorld {
@@ -43,18 +42,18 @@ export class Wall {
     if (!this.#isUp) this.#installed = undefined
   }
 
-  /** Runs no program if nothing has changed. */
-  async sync(bridges: readonly NetworkBridge[]): Promise<void> {
+  /** Runs no program if nothing has changed. @param taskRange The subnet of the node's addresses for tasks. */
+  async sync(bridges: readonly NetworkBridge[], taskRange: string | undefined): Promise<void> {
     const own = bridges.filter(({ isWalled }) => isWalled)
     this.#inherited &&= this.#inherited.filter(
-      ({ device }) => !own.some((bridge) => bridge.device === device) && existsSync(`/proc/sys/net/ipv4/conf/${device}`),
+      ({ device }) => !own.some((bridge) => bridge.device === device) && hasDevice(device),
     )
     const walled = [
       ...own.map((each) => ({ device: each.device, range: formatSubnet(virtualRangeOf(each)) })),
       ...(this.#inherited ?? []),
     ]
     if (walled.length === 0 && !this.#isUp) return
-    const plan = this.#planFor(walled, bridges)
+    const plan = { ...this.#planFor(walled, bridges), taskRange }
     if (isDeepStrictEqual(plan, this.#installed)) return
     await restore(wallScript(this.#world.node, plan, await savedRules()))
     // The wall knows only IPv4, so the host must have no link-local address on the bridge. A kernel may lack IPv6.
