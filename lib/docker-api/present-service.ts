@@ -16,13 +16,22 @@ export interface ShownService {
   readonly networks: readonly Network[]
 }
 
-export function presentService({ service, spec, previous }: ShownService, { insertDefaults = false, status = false } = {}) {
+/** @param address The IP address that leads to the service's tasks on each of its networks. */
+export function presentService(
+  { service, spec, previous, networks }: ShownService,
+  { insertDefaults = false, status = false } = {},
+  address?: string,
+) {
   const published = (service.ports ?? []).filter((port) => port.published)
   return {
     ...metaOf(service),
     Spec: insertDefaults ? withDefaults(spec) : spec,
     PreviousSpec: hasPrevious(service) ? previous : undefined,
-    Endpoint: { Spec: spec.EndpointSpec ?? {}, Ports: published.length === 0 ? undefined : published.map(showPort) },
+    Endpoint: {
+      Spec: spec.EndpointSpec ?? {},
+      Ports: published.length === 0 ? undefined : published.map(showPort),
+      VirtualIPs: address === undefined ? undefined : networks.map(({ id }) => ({ NetworkID: id, Addr: `${address}/32` })),
+    },
     UpdateStatus: updateStatusOf(service),
     ServiceStatus: status ? countsOf(service) : undefined,
     JobStatus: service.job && {

@@ -3,10 +3,11 @@ import type { Network } from '../contract/networks.js'
 import type { Task } from '../contract/tasks.js'
 import { modeName } from '../model/mode.js'
 import { isTerminal, type TaskState, waitingMessage } from '../model/task.js'
+import { stateOf } from './containers/state.js'
 import { metaOf } from './meta.js'
 import type { ShownService } from './present-service.js'
 import { showPort } from './service-spec/network-fields.js'
-import { dockerTaskId } from './task-id.js'
+import { containerIdOf, dockerTaskId } from './task-id.js'
 
 /** Swarm's slot: none for a global service, and counted from zero for a job. */
 export function dockerSlotOf({ slot }: Task, shown: ShownService | undefined): number | undefined {
@@ -39,6 +40,7 @@ export function presentTask(task: Task, shown: ShownService | undefined, address
       State: task.observed,
       Message: messages[task.observed] ?? (task.why || task.observed),
       Err: errorOf(task),
+      ContainerStatus: stateOf(task) && { ContainerID: containerIdOf(task), PID: 0, ExitCode: task.exitCode ?? 0 },
       PortStatus: hostPorts.length === 0 ? {} : { Ports: hostPorts.map(showPort) },
     },
     DesiredState: desiredStateOf(task, shown),

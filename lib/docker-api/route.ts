@@ -7,6 +7,7 @@ import type { Reader } from './decode.js'
 import type { Query } from './query.js'
 import type { Rights } from './rights.js'
 import type { SharedReads } from './shared-reads.js'
+import type { TaskAddresses } from './task-addresses.js'
 
 /** What all routes of one server share. */
 export interface ApiWorld {
@@ -19,6 +20,7 @@ export interface ApiWorld {
   /** Aborts when the server stops. */
   readonly stopping: AbortSignal
   readonly reads: SharedReads
+  readonly addresses: TaskAddresses
   rights(): Promise<Rights>
 }
 

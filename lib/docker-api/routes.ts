@@ -1,4 +1,5 @@
 /** Every noun of the API, in the order in which paths are tried. */
+import { containerRoutes } from './containers/routes.js'
 import { distributionRoutes } from './distribution.js'
 import { eventRoutes } from './events.js'
 import { networkRoutes } from './networks.js'
@@ -17,6 +18,7 @@ const nouns: readonly ((world: ApiWorld) => readonly Route[])[] = [
   nodeRoutes,
   serviceRoutes,
   taskRoutes,
+  containerRoutes,
   payloadRoutes,
   networkRoutes,
   eventRoutes,

@@ -13,6 +13,7 @@ import { rightsOf } from './rights.js'
 import type { ApiWorld } from './route.js'
 import { allRoutes } from './routes.js'
 import { SharedReads } from './shared-reads.js'
+import { TaskAddresses } from './task-addresses.js'
 
 /** Where the API is served: on `path`, or on `listen` with `tls`. */
 export interface DockerApiOptions {
@@ -22,8 +23,8 @@ export interface DockerApiOptions {
   readonly listen?: string | undefined
   /** Required with `listen`, because a client's certificate is the only login. */
   readonly tls?: DockerApiTls | undefined
-  /** The id of the node that runs on this host. Without it, tasks have no addresses. Default: that of `cluster`, if it is a peer. */
-  readonly node?: string | undefined
+  /** The id of the node that runs on this host, which gives tasks their addresses. Null: none. Default: `cluster`, if it is a peer. */
+  readonly node?: string | null | undefined
   /** Default: warnings go to stderr. */
   readonly logger?: Logger | undefined
 }
@@ -55,15 +56,16 @@ export async function serveDockerApi(cluster: Cluster, o: DockerApiOptions): Pro
     throw invalidOption('logger', `serveDockerApi: logger: ${loggerWords}`, undefined)
   const over = new AbortController()
   setMaxListeners(0, over.signal)
-  const world: ApiWorld = {
+  const shared = {
+    node: o?.node === null ? undefined : (o?.node ?? (cluster as { readonly id?: string }).id),
     cluster,
-    node: o?.node ?? (cluster as { readonly id?: string }).id,
     clock: systemClock,
     logger: o?.logger === undefined ? stderrLogger() : guarded(o.logger),
     stopping: over.signal,
     reads: new SharedReads(systemClock, over.signal),
     rights: rightsOf(cluster),
   }
+  const world: ApiWorld = { ...shared, addresses: new TaskAddresses(shared) }
   try {
     const listener = await listenAt(o ?? {}, (server) => answerRequests(server, world, allRoutes(world)))
     let stopped: Promise<void> | undefined

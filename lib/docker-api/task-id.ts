@@ -17,6 +17,11 @@ export function dockerTaskId(task: Pick<Task, 'service' | 'slot' | 'generation'>
   return digits(digest, digestChars) + digits(task.slot, numberChars) + digits(task.generation, numberChars) + task.service
 }
 
+/** Only a task's node knows the engine's id of its container, and a process has none. */
+export function containerIdOf({ id }: Pick<Task, 'id'>): string {
+  return createHash('sha256').update(id).digest('hex')
+}
+
 /** skein's id of the task, or undefined if the text is not a whole id from `dockerTaskId`. */
 export function ownTaskId(id: string): string | undefined {
   const [, slot = '', generation = '', service = ''] = idForm.exec(id) ?? []

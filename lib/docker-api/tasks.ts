@@ -35,11 +35,14 @@ export function taskRoutes(world: ApiWorld): readonly Route[] {
           filters.exact('runtime', 'container')
         )
       }
-      return json(tasks.filter(fits).map((task) => presentTask(task, byId.get(task.service))))
+      const found = tasks.filter(fits)
+      const addressOf = await world.addresses.of(found)
+      return json(found.map((task) => presentTask(task, byId.get(task.service), addressOf(task))))
     }),
     route('GET /tasks/{id}', async ({ ref }) => {
       const task = await findTask(world, ref)
-      return json(presentTask(task, await services.find(task.service)))
+      const addressOf = await world.addresses.of([task])
+      return json(presentTask(task, await services.find(task.service), addressOf(task)))
     }),
   ]
 }

@@ -1,6 +1,7 @@
 /** Checks answers against Docker's OpenAPI definition, which lies beside the project and is not part of it. */
 import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { isDeepStrictEqual } from 'node:util'
 import { parse } from 'yaml'
 
 const file = fileURLToPath(new URL('../../../../shared/data/docker-engine-api.yaml', import.meta.url))
@@ -68,7 +69,8 @@ function check(given: Schema, value: unknown, path: string): readonly string[] {
   if (value === null) return type === 'array' || type === 'object' || schema['x-nullable'] ? [] : [`${path} is null`]
   const got = Array.isArray(value) ? 'array' : Number.isInteger(value) && type === 'integer' ? type : typeof value
   if (type !== undefined && got !== type) return [`${path} is ${got}, not ${type}`]
-  if (schema.enum?.includes(value) === false) return [`${path} is ${JSON.stringify(value)}, not one of ${schema.enum.join(', ')}`]
+  if (schema.enum?.some((each) => isDeepStrictEqual(each, value)) === false)
+    return [`${path} is ${JSON.stringify(value)}, not one of ${schema.enum.join(', ')}`]
   if (typeof value === 'string' && /^date-?time$/i.test(schema.format ?? '') && !/^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(value))
     return [`${path} is not a time`]
   if (Array.isArray(value)) return value.flatMap((item) => check(schema.items ?? {}, item, `${path}[]`))

@@ -27,10 +27,10 @@ export interface TestApi {
   open(line: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<IncomingMessage>
 }
 
-/** The server stops after the test. */
+/** The server stops after the test. It gives tasks no addresses, because those change the firewall of the host. */
 export async function startApi(t: Teardown, cluster: Cluster): Promise<TestApi> {
   const path = join(freshDir(t), 'docker.sock')
-  const api = await serveDockerApi(cluster, { path, logger: silentLogger })
+  const api = await serveDockerApi(cluster, { path, node: null, logger: silentLogger })
   t.teardown(() => api.stop())
   return apiAt(path)
 }
