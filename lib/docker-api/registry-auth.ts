@@ -1,16 +1,24 @@
 /** Swarm keeps the header `X-Registry-Auth` with each service. skein keeps one login for each registry and namespace. */
 import { isOneOf, messageOf } from '../base/errors.js'
 import { type Credentials, readImage, tokenUser } from '../model/image.js'
+import { resolveServiceSpec } from '../model/resolve-service.js'
+import type { ServiceSpec } from '../model/service.js'
 import { string, struct } from './decode.js'
 import type { ApiRequest, ApiWorld } from './route.js'
 
 const readAuth = struct({ username: string, password: string, identitytoken: string })
 
 /** Stores the request's login for the image's registry. Resolves with a warning if the login is not stored. */
-export async function storeLogin({ cluster }: ApiWorld, { header, call }: ApiRequest, image = ''): Promise<readonly string[]> {
+export async function storeLogin(
+  { cluster }: ApiWorld,
+  { header, call }: ApiRequest,
+  spec: ServiceSpec,
+): Promise<readonly string[]> {
   const credentials = credentialsIn(header('x-registry-auth'))
-  const registry = readImage(image)?.registry
+  const registry = readImage(spec.task.image ?? '')?.registry
   if (credentials === undefined || registry === undefined) return []
+  // A request that is refused must change nothing.
+  resolveServiceSpec(spec)
   try {
     const present = (await cluster.registries.list(call)).items.find((login) => login.registry === registry)
     // A build job's short-lived token must not replace the login on which other services depend.

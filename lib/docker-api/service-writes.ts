@@ -3,9 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError } from '../base/errors.js'
 import type { Service } from '../contract/service-state.js'
-import { meetsConstraints } from '../model/constraints.js'
 import { modeName } from '../model/mode.js'
-import type { Node } from '../model/node.js'
 import type { ResolvedPort } from '../model/port.js'
 import { hasRollouts } from '../model/rollout-policy.js'
 import type { ServiceSpec } from '../model/service.js'
@@ -15,18 +13,25 @@ import { hasPrevious } from './present-service.js'
 import { storeLogin } from './registry-auth.js'
 import type { ApiRequest, ApiWorld } from './route.js'
 import { noteOf } from './service-spec/note.js'
+import { platformWarnings, withNodeNames } from './service-spec/placement.js'
 import { withNames } from './service-spec/references.js'
 import { type DockerSpec, readDockerSpec } from './service-spec/shape.js'
-import { toSkein } from './service-spec/translate.js'
+import { type Translation, toSkein } from './service-spec/translate.js'
 
 type Warnings = readonly string[]
 
+const dockerModes = { replicated: 'Replicated', global: 'Global', 'replicated-job': 'ReplicatedJob', 'global-job': 'GlobalJob' }
+
 export async function createService(world: ApiWorld, request: ApiRequest): Promise<{ id: string; warnings: Warnings }> {
   const { sent } = await readSent(world, request)
-  const { spec, warnings } = toSkein({ Name: `service_${randomBytes(4).toString('hex')}`, ...sent })
-  const more = await prepare(world, request, sent, spec)
+  const { spec, warnings } = await prepare(
+    world,
+    request,
+    sent,
+    toSkein({ Name: `service_${randomBytes(4).toString('hex')}`, ...sent }),
+  )
   const { id } = await world.cluster.services.create(spec, request.call).catch((error: unknown) => inSwarmWords(world, error))
-  return { id, warnings: [...warnings, ...more] }
+  return { id, warnings }
 }
 
 export async function updateService(world: ApiWorld, request: ApiRequest): Promise<Warnings> {
@@ -34,10 +39,10 @@ export async function updateService(world: ApiWorld, request: ApiRequest): Promi
   const { sent, isEcho } = await readSent(world, request)
   const was = await unchangedService(world, request)
   if ((sent.Name ?? was.name) !== was.name) throw rpcError('Unimplemented', 'renaming services is not supported')
-  const { spec, warnings } = toSkein({ Name: was.name, ...sent }, was, { isEcho })
-  if (modeName(spec.mode) !== modeName(was.spec.mode) || (spec.autoscale && !(sent.Mode?.Replicated ?? !sent.Mode)))
-    throw rpcError('Unimplemented', 'service mode change is not allowed')
-  const more = await prepare(world, request, sent, spec)
+  const translation = toSkein({ Name: was.name, ...sent }, was, { isEcho })
+  const [mode = 'Replicated'] = Object.keys(sent.Mode ?? {})
+  if (mode !== dockerModes[modeName(was.spec.mode)]) throw rpcError('Unimplemented', 'service mode change is not allowed')
+  const { spec, warnings } = await prepare(world, request, sent, translation, was.spec)
   const isForced = sent.TaskTemplate?.ForceUpdate !== (noteOf(was.spec).sent.TaskTemplate?.ForceUpdate ?? 0)
   // Swarm takes any new image, and lets the update fail by its `FailureAction`.
   const options = { ...request.call, acceptMissingImage: spec.task.image !== was.spec.task.image }
@@ -46,7 +51,7 @@ export async function updateService(world: ApiWorld, request: ApiRequest): Promi
     .catch((error: unknown) => inSwarmWords(world, error))
   // No signal: a client that leaves now must not record the counter without its restart.
   if (isForced && isDeepStrictEqual(now.spec.task, was.spec.task)) await services.restart(was.id)
-  return [...warnings, ...more]
+  return warnings
 }
 
 /** Swarm undoes the last write, whatever that has changed. skein's own rollback would go to the last good version. */
@@ -92,29 +97,19 @@ function withImageAsSent(spec: ServiceSpec, sent: DockerSpec): ServiceSpec {
   return task.image === undefined || image === undefined ? spec : { ...spec, task: { ...task, image } }
 }
 
-async function prepare(world: ApiWorld, request: ApiRequest, sent: DockerSpec, spec: ServiceSpec): Promise<Warnings> {
-  return [...(await platformWarnings(world, sent, spec)), ...(await storeLogin(world, request, spec.task.image))]
-}
-
-/** The docker command lists the platforms of every image. That matters only if a node has another platform. */
-async function platformWarnings({ cluster, reads }: ApiWorld, sent: DockerSpec, { placement }: ServiceSpec): Promise<Warnings> {
-  const platforms = sent.TaskTemplate?.Placement?.Platforms?.map(({ OS, Architecture }) => [
-    ...(OS ? [`node.platform.os==${OS}`] : []),
-    ...(Architecture ? [`node.platform.arch==${Architecture}`] : []),
-  ])
-  if (platforms === undefined) return []
-  const { items } = await reads.get('nodes', () => cluster.nodes.list())
-  // Constraints read only fields that the public form of a node has too.
-  const other = (items as unknown as readonly Node[]).find(
-    (node) =>
-      node.description &&
-      meetsConstraints(node, placement?.constraints ?? []) &&
-      !platforms.some((each) => meetsConstraints(node, each)),
-  )
-  if (other === undefined) return []
-  return [
-    `TaskTemplate.Placement.Platforms: ignored, and node ${other.name} has another platform; add a constraint on node.platform.arch`,
-  ]
+/** Completes a translation with what depends on the cluster, and stores the registry's login, which the write needs. */
+async function prepare(
+  world: ApiWorld,
+  request: ApiRequest,
+  sent: DockerSpec,
+  translation: Translation,
+  was?: ServiceSpec,
+): Promise<Translation> {
+  const { Constraints, Platforms } = sent.TaskTemplate?.Placement ?? {}
+  const nodes = (Constraints ?? Platforms) ? (await world.reads.get('nodes', () => world.cluster.nodes.list())).items : []
+  const spec = withNodeNames(translation.spec, was, nodes)
+  const ofLogin = await storeLogin(world, request, spec)
+  return { spec, warnings: [...translation.warnings, ...platformWarnings(sent, spec, nodes), ...ofLogin] }
 }
 
 async function inSwarmWords({ cluster }: ApiWorld, error: unknown): Promise<never> {

@@ -26,7 +26,9 @@ interface Definition {
 }
 
 /** Fields that a real engine sends at API 1.50 and the definition lacks, by the end of their path. `^` is the root. */
-const undeclared: readonly string[] = ['^.ID']
+const undeclared: readonly string[] = ['^.ID', '.PreviousSpec']
+/** Values that a real engine sends and the definition's lists lack. */
+const unlisted: readonly unknown[] = ['rollback_started', 'rollback_paused', 'rollback_completed']
 
 let definition: Definition | undefined
 
@@ -69,7 +71,7 @@ function check(given: Schema, value: unknown, path: string): readonly string[] {
   if (value === null) return type === 'array' || type === 'object' || schema['x-nullable'] ? [] : [`${path} is null`]
   const got = Array.isArray(value) ? 'array' : Number.isInteger(value) && type === 'integer' ? type : typeof value
   if (type !== undefined && got !== type) return [`${path} is ${got}, not ${type}`]
-  if (schema.enum?.some((each) => isDeepStrictEqual(each, value)) === false)
+  if (schema.enum?.some((each) => isDeepStrictEqual(each, value)) === false && !unlisted.includes(value))
     return [`${path} is ${JSON.stringify(value)}, not one of ${schema.enum.join(', ')}`]
   if (typeof value === 'string' && /^date-?time$/i.test(schema.format ?? '') && !/^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(value))
     return [`${path} is not a time`]

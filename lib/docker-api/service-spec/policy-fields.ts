@@ -150,7 +150,8 @@ export const constraints = converted('placement.constraints', {
     return texts
   },
   write: (texts) => texts,
-  meaningOf: (text) => constraintMeaning(text as string),
+  // See `withNodeNames`.
+  meaningOf: (text) => constraintMeaning(String(text).replace(/^\s*node\.hostname\b/i, 'node.name')),
 })
 
 export const preferences = converted('placement.spread', {
