@@ -36,7 +36,7 @@ const outlines: readonly Outline[] = [
       'Three servers must keep the same list of writes, the log, even if one of them fails. They start with empty logs and no leader.',
     question: 'The client was told that x=1 is done, and then the leader crashed. Why was the write safe?',
     answer:
-      'S2 answered only after a majority had the entry on disk. A new leader needs the votes of a majority, so at least one of its voters has the entry (§3.5, §3.6).',
+      'A majority had the entry on disk. A new leader needs the votes of a majority, so one of its voters has the entry. That voter refuses any candidate that lacks it (§3.6).',
   },
   {
     id: '1',
