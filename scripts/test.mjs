@@ -1,6 +1,6 @@
 // Runs the checks and tests of a suite, and ends with the true count: `N passed, N failed[, N skipped]`. Paths select single test files.
 // `--suite NAME` runs a suite of scripts/test/suites.mjs. `--times` prints the time of each file as it ends.
-// `--all-seeds` plays every seed of the two longest simulations, and not only the first tenth.
+// `--all-seeds` adds the later nine tenths of the two longest simulations' seeds to any suite. They take only idle processor time.
 // `--node VERSION`, which may be repeated, also runs the pure tests, and those of `onEachNode`, on that version of Node.
 // `--engine DIR` also runs the drill, and again the tests of images, builds and names, with the `dockerd` in DIR. See scripts/unpack-engine.sh.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
@@ -84,13 +84,13 @@ progress.say(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} sk
 process.exit(failed === 0 ? 0 : 1)
 
 async function runTests() {
-  const isPlayed = (name) => isInSuite(values.suite, name) && (values['all-seeds'] || !moreSeeds.includes(name))
+  const isPlayed = (name) => (moreSeeds.includes(name) ? values['all-seeds'] : isInSuite(values.suite, name))
   const names = isWhole ? allNames().filter(isPlayed) : asked.map(nameOf)
   const together = names.filter((name) => !solitary.includes(name))
   const again = otherEngine ? together.filter((name) => onEachEngine.includes(name)) : []
   const others = values.node.map((version) => ({ node: otherNode(version), label: `node ${version}: ` }))
   // Newer versions of Node play the seeds a quarter faster.
-  const optionsOf = ({ name }) => (moreSeeds.includes(name) ? { node: others.at(-1)?.node, limitMs: 600_000 } : {})
+  const optionsOf = ({ name }) => (moreSeeds.includes(name) ? { node: others.at(-1)?.node, limitMs: 1_800_000, isSpare: true } : {})
   const jobs = [
     ...checks.map((each) => ({ name: each[0], kind: 'computes', lanes: 1, run: () => check(...each) })),
     ...batches(together).map((batch) => testJob(batch, optionsOf(batch))),
@@ -151,13 +151,14 @@ function batches(names) {
  * @param options.engine The directory of another `dockerd` than the installed one.
  * @param options.label Tells this run of the files from their usual one.
  */
-function testJob({ name, members }, { node = process.execPath, engine, label = '', limitMs } = {}) {
+function testJob({ name, members }, { node = process.execPath, engine, label = '', limitMs, isSpare } = {}) {
   const paths = members.map((each) => join(tests, `${each}.test.js`))
   const title = `${label}${name}`
   const kind = kindOf(members[0])
   const isBatch = members.length > 1
   const options = {
     limitMs,
+    isSpare,
     // Simulations make much garbage that dies young.
     flags: kind === 'computes' ? ['--min-semi-space-size=16'] : [],
     args: isBatch || label !== '' ? [title.replace(/\W+/g, '-')] : [],

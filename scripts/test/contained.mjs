@@ -1,7 +1,7 @@
 // Runs a command so that nothing of it stays behind: no process, and no temporary file.
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { constants, setPriority, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -16,9 +16,10 @@ const all = new Set()
  * A process group of its own, with a temporary directory of its own. `ended` resolves to `{ end, left }` when nothing of it is left: `end` is the
  * exit code or signal, `left` names the processes that had to be killed.
  */
-export function startContained(command, args, { env = process.env, stdio = ['ignore', 'pipe', 'pipe'] } = {}) {
+export function startContained(command, args, { env = process.env, stdio = ['ignore', 'pipe', 'pipe'], isSpare = false } = {}) {
   const scratch = mkdtempSync(join(tmpdir(), 'skein-test-'))
   const child = spawn(command, args, { env: { ...env, TMPDIR: scratch }, stdio, detached: true })
+  if (isSpare) child.once('spawn', () => lowerPriority(child.pid))
   const contained = { child, killGroup: () => killGroup(child.pid) }
   contained.ended = end(child, scratch).finally(() => all.delete(contained))
   all.add(contained)
@@ -45,6 +46,16 @@ async function end(child, scratch) {
   if (child.pid !== undefined) await closed
   rmSync(scratch, { recursive: true, force: true, maxRetries: 5 })
   return { end: ended, left }
+}
+
+/** Linux may share the processors equally among sessions, so the session is lowered too. */
+function lowerPriority(pid) {
+  try {
+    setPriority(pid, constants.priority.PRIORITY_LOW)
+    writeFileSync(`/proc/${pid}/autogroup`, String(constants.priority.PRIORITY_LOW))
+  } catch {
+    // The system has no such groups.
+  }
 }
 
 function killGroup(leader) {

@@ -22,11 +22,12 @@ const STDERR_MAX = 4_000
  * @param options.args Arguments for the file: tap names its temporary directories after them, so that the file can run twice at once.
  * @param options.variables Further environment variables.
  * @param options.limitMs After this time the file is killed, with every process that it started.
+ * @param options.isSpare The file gets only the processor time that others leave.
  */
 export async function runTapFile(
   name,
   path,
-  { node = process.execPath, flags = [], args = [], variables, limitMs = LIMIT_MS } = {},
+  { node = process.execPath, flags = [], args = [], variables, limitMs = LIMIT_MS, isSpare } = {},
 ) {
   // A test that starts `node` by name gets the same version.
   const env = {
@@ -34,9 +35,9 @@ export async function runTapFile(
     ...variables,
     NODE_EXTRA_CA_CERTS: undefined, // tests reach no outside server, and reading the file triples the cost of starting Node
     PATH: `${dirname(node)}${delimiter}${process.env.PATH}`,
-    TAP_TIMEOUT: String(TAP_LIMIT_SECONDS),
+    TAP_TIMEOUT: String(Math.max(TAP_LIMIT_SECONDS, isSpare ? limitMs / 1_000 : 0)),
   }
-  const { child, killGroup, ended } = startContained(node, ['--require', LEAN, ...flags, path, ...args], { env })
+  const { child, killGroup, ended } = startContained(node, ['--require', LEAN, ...flags, path, ...args], { env, isSpare })
   const counts = { passed: 0, failed: 0, reasons: [] }
   const words = []
   const parser = new Parser()

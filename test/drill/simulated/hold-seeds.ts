@@ -7,8 +7,9 @@ import t from 'tap'
 
 /** The seeds run in a process of their own, because tap's hooks on promises and the source maps slow them down. */
 export function holdSeeds(first: number, last: number): void {
-  t.setTimeout(590_000)
-  t.test(`seeds ${first} to ${last} break no promise`, { timeout: 590_000 }, async (t) => {
+  const timeout = 1_790_000 // later seeds get only idle processor time
+  t.setTimeout(timeout)
+  t.test(`seeds ${first} to ${last} break no promise`, { timeout }, async (t) => {
     const main = fileURLToPath(new URL('../main.js', import.meta.url))
     const drill = spawn(process.execPath, [
       '--min-semi-space-size=16',
