@@ -3,16 +3,19 @@ import { PassThrough, Readable } from 'node:stream'
 import { timerMaxMs } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
+import { retry, retryClassOf } from '../base/retry.js'
 import type { Call } from '../contract/call.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { ClusterEvent } from '../contract/events.js'
 import type { Kind } from '../contract/watch.js'
+import { containerEventsOf } from './containers/events.js'
 import { badRequest } from './errors.js'
 import { type DockerEvent, eventLine, eventOfHistory, eventsOfChange, eventTerms, isWanted } from './event-json.js'
 import { type ApiRequest, type ApiWorld, type Route, route, stream } from './route.js'
 
 /** In a cluster that never rests, the last try stands, and an event at the seam may come twice. */
 const seamTries = 3
+const retryEveryMs = 500
 
 export function eventRoutes(world: ApiWorld): readonly Route[] {
   return [route('GET /events', (request) => openEvents(world, request))]
@@ -30,6 +33,13 @@ async function openEvents(world: ApiWorld, { query, signal, call }: ApiRequest) 
   const { history, version } = await readSeam(cluster, call)
   await Promise.all((['secret', 'config'] as const).filter((kind) => wants(kind)).map((kind) => ids.read(kind)))
 
+  /** A stream outlives an election, and so must the look-ups that it makes on the way. */
+  const despiteOutage = <T>(read: () => Promise<T>): Promise<T> =>
+    retry(read, async (error) => {
+      if (signal.aborted || retryClassOf(error) === undefined) throw error
+      await pause(clock, retryEveryMs, signal)
+    })
+
   async function* past(): AsyncGenerator<DockerEvent> {
     const events = history
       .flatMap((each) => eventOfHistory(each) ?? [])
@@ -40,15 +50,21 @@ async function openEvents(world: ApiWorld, { query, signal, call }: ApiRequest) 
 
   async function* watched(over: AbortSignal): AsyncGenerator<DockerEvent> {
     const kinds: Kind[] = ['service', 'node', 'network']
-    for await (const change of cluster.watch({ kinds, since: version, signal: over }))
-      if (change.type === 'set' || change.type === 'removed') yield* eventsOfChange(change, new Date(clock.wallMs()))
+    if (wants('container')) kinds.push('task')
+    const ofContainers = containerEventsOf(world)
+    for await (const change of cluster.watch({ kinds, since: version, signal: over })) {
+      if (change.type !== 'set' && change.type !== 'removed') continue
+      const at = new Date(clock.wallMs())
+      yield* eventsOfChange(change, at)
+      yield* await despiteOutage(() => ofContainers(change, at))
+    }
   }
 
   async function* ofPayloads(over: AbortSignal): AsyncGenerator<DockerEvent> {
     const last = history.at(-1)?.id ?? 0
     for await (const each of cluster.events({ follow: true, signal: over })) {
       const event = each.id > last && (each.kind === 'secret' || each.kind === 'config') ? eventOfHistory(each) : undefined
-      if (event?.action === 'create') await ids.read(event.type)
+      if (event?.action === 'create') await despiteOutage(() => ids.read(event.type))
       if (event !== undefined) yield ids.identify(event)
     }
   }

@@ -3,6 +3,7 @@ import type { Network, NetworkSpec } from '../contract/networks.js'
 import { parseSubnet } from '../model/subnet.js'
 import { boolean, listOf, mapOf, type Read, string, struct } from './decode.js'
 import { DockerError, unsupported } from './errors.js'
+import { noteFor, sentIn } from './sent-note.js'
 
 const pool = struct({ Subnet: string, IPRange: string, Gateway: string, AuxiliaryAddresses: mapOf(string) })
 export const networkCreate = struct({
@@ -61,8 +62,15 @@ export function networkSpecOf(sent: NetworkCreate): { readonly spec: NetworkSpec
     ...(subnet !== undefined && { subnet }),
     ...(driverOptions.length > 0 && { driverOptions: Object.fromEntries(driverOptions) }),
   }
+  const kept = {
+    ...(Driver === 'bridge' && { Driver }),
+    ...(sent.Attachable && { Attachable: true }),
+    ...(sent.EnableIPv6 && { EnableIPv6: true }),
+    ...(Object.keys(Options).length > 0 && { Options }),
+    ...((IPAM.Config?.length || ignored.includes('IPAM.Driver') || Object.keys(IPAM.Options ?? {}).length > 0) && { IPAM }),
+  }
   return {
-    spec: { name, labels, ...(Object.keys(engine).length > 0 && { engine }) },
+    spec: { name, labels, ...noteFor(kept), ...(Object.keys(engine).length > 0 && { engine }) },
     warnings:
       ignored.length === 0 ? [] : [`skein ignores ${ignored.join(', ')}: each node provides a bridge with one IPv4 subnet`],
   }
@@ -73,22 +81,29 @@ function isUsable(subnet: string): boolean {
   return size >= 2 ** 4 && size <= 2 ** 24
 }
 
-export function dockerNetworkOf({ id, name, labels, createdAt, engine = {} }: Omit<Network, 'version' | 'updatedAt'>) {
+/** Shows what was sent, also where skein ignores it. Otherwise Ansible would create the network anew at each run. */
+export function dockerNetworkOf(network: Omit<Network, 'version' | 'updatedAt'>) {
+  const { id, name, labels, createdAt, engine = {} } = network
+  const { Driver = 'overlay', Attachable = false, EnableIPv6 = false, Options, IPAM = {} } = sentIn(network, networkCreate)
   return {
     Name: name,
     Id: id,
     Created: createdAt.toISOString(),
     Scope: 'swarm',
-    Driver: 'overlay',
+    Driver,
     EnableIPv4: true,
-    EnableIPv6: false,
-    IPAM: { Driver: 'default', Options: null, Config: engine.subnet === undefined ? [] : [{ Subnet: engine.subnet }] },
+    EnableIPv6,
+    IPAM: {
+      Driver: IPAM.Driver || 'default',
+      Options: IPAM.Options ?? null,
+      Config: IPAM.Config ?? (engine.subnet === undefined ? [] : [{ Subnet: engine.subnet }]),
+    },
     Internal: engine.internal ?? false,
-    Attachable: false,
+    Attachable,
     Ingress: false,
     ConfigFrom: { Network: '' },
     ConfigOnly: false,
-    Options: engine.driverOptions ?? {},
+    Options: Options ?? engine.driverOptions ?? {},
     Labels: Object.keys(labels).length === 0 ? null : labels,
   }
 }

@@ -8,6 +8,7 @@ import { notFound, outOfSequence, rpcError, unsupported } from './errors.js'
 import { usersIn } from './in-use.js'
 import { metaOf } from './meta.js'
 import { type ApiRequest, type ApiWorld, empty, json, type Route, route } from './route.js'
+import { noteFor, sentIn } from './sent-note.js'
 import { labelChange, UpdateTurns } from './updates.js'
 
 const driver = struct({ Name: string, Options: mapOf(string) })
@@ -23,7 +24,7 @@ export function payloadRoutes(world: ApiWorld): readonly Route[] {
   return [...routesOf(world, 'secret', world.cluster.secrets), ...routesOf(world, 'config', world.cluster.configs)]
 }
 
-function routesOf({ cluster, rights }: ApiWorld, kind: PayloadKind, payloads: Secrets | Configs): readonly Route[] {
+function routesOf({ cluster, rights, logger }: ApiWorld, kind: PayloadKind, payloads: Secrets | Configs): readonly Route[] {
   const turns = new UpdateTurns()
 
   /** A viewer may list configs, but not get one, because that returns the data. */
@@ -66,11 +67,15 @@ function routesOf({ cluster, rights }: ApiWorld, kind: PayloadKind, payloads: Se
   }
 
   async function create({ body, call }: ApiRequest) {
-    const { Name: name = '', Labels: labels = {}, Data: data = new Uint8Array(), Driver } = await body(payloadSpec)
+    const { Name: name = '', Labels: labels = {}, Data: data = new Uint8Array(), Driver, Templating } = await body(payloadSpec)
     if (Driver?.Name) throw unsupported(`the secret driver ${Driver.Name}`, 'store the value itself with `skein secret create`')
-    const { id } = await payloads.create({ name, labels, data }, call)
+    const isTemplate = Boolean(Templating?.Name)
+    const { id } = await payloads.create({ name, labels, data, ...noteFor(isTemplate ? { Templating } : {}) }, call)
+    const warning = `${kind} ${name}: skein fills in no template, so tasks get the data as it was sent`
+    // Docker's command prints no warning of this answer.
+    if (isTemplate) logger.warn({}, warning)
     // The engine sends `ID`, and clients that were generated from its definition read `Id`.
-    return json({ ID: id, Id: id }, 201)
+    return json({ ID: id, Id: id, ...(isTemplate && { Warnings: [warning] }) }, 201)
   }
 
   async function update({ ref, query, body, call }: ApiRequest) {
@@ -113,5 +118,14 @@ function routesOf({ cluster, rights }: ApiWorld, kind: PayloadKind, payloads: Se
 
 function dockerPayloadOf(payload: Payload) {
   const { name, labels, data } = payload
-  return { ...metaOf(payload), Spec: { Name: name, Labels: labels, ...(data && { Data: Buffer.from(data).toString('base64') }) } }
+  const { Templating } = sentIn(payload, payloadSpec)
+  return {
+    ...metaOf(payload),
+    Spec: {
+      Name: name,
+      Labels: labels,
+      ...(data && { Data: Buffer.from(data).toString('base64') }),
+      ...(Templating && { Templating }),
+    },
+  }
 }

@@ -56,16 +56,13 @@ export async function serveDockerApi(cluster: Cluster, o: DockerApiOptions): Pro
     throw invalidOption('logger', `serveDockerApi: logger: ${loggerWords}`, undefined)
   const over = new AbortController()
   setMaxListeners(0, over.signal)
-  const shared = {
+  const world = worldOf({
     node: o?.node === null ? undefined : (o?.node ?? (cluster as { readonly id?: string }).id),
     cluster,
     clock: systemClock,
     logger: o?.logger === undefined ? stderrLogger() : guarded(o.logger),
     stopping: over.signal,
-    reads: new SharedReads(systemClock, over.signal),
-    rights: rightsOf(cluster),
-  }
-  const world: ApiWorld = { ...shared, addresses: new TaskAddresses(shared) }
+  })
   try {
     const listener = await listenAt(o ?? {}, (server) => answerRequests(server, world, allRoutes(world)))
     let stopped: Promise<void> | undefined
@@ -79,6 +76,12 @@ export async function serveDockerApi(cluster: Cluster, o: DockerApiOptions): Pro
     over.abort()
     throw error
   }
+}
+
+/** @internal */
+export function worldOf(given: Pick<ApiWorld, 'cluster' | 'node' | 'clock' | 'logger' | 'stopping'>): ApiWorld {
+  const { cluster, clock, stopping } = given
+  return { ...given, reads: new SharedReads(clock, stopping), rights: rightsOf(cluster), addresses: new TaskAddresses(given) }
 }
 
 function listenAt({ path, listen, tls }: DockerApiOptions, serve: (server: Server) => void): Promise<Listener> {

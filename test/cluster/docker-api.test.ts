@@ -104,12 +104,31 @@ for (const kind of ['secret', 'config'] as const)
     t.match(await api.ask(`GET /${kind}s/one`), refusal(404, /^\w+ one not found$/))
   })
 
+t.test('a template is kept with a warning, and a secret driver is refused', async (t) => {
+  const [Templating, Data] = [{ Name: 'golang' }, base64('{{ .Service.Name }}')]
+  t.match((await api.ask('POST /configs/create', { Name: 'form', Data, Templating })).body, { Warnings: [/no template/] })
+  t.strictSame((await api.ask('GET /configs/form')).body.Spec.Templating, Templating)
+  t.match(await api.ask('POST /secrets/create', { Name: 'far', Driver: { Name: 'vault' } }), refusal(501, /skein secret create/))
+})
+
 t.test('a network takes what a bridge can do, and warns of the rest', async (t) => {
   const IPAM = { Config: [{ Subnet: '172.30.0.0/24' }, { Subnet: 'fd00::/64' }] }
-  const created = await api.ask('POST /networks/create', { Name: 'back', Driver: 'overlay', Internal: true, IPAM })
+  const created = await api.ask('POST /networks/create', {
+    Name: 'back',
+    Driver: 'overlay',
+    Internal: true,
+    Attachable: true,
+    IPAM,
+  })
   t.match(created, { status: 201, body: { Warning: /ignores the subnet fd00::\/64/ } })
   t.strictSame((await peer.networks.get('back')).engine, { internal: true, subnet: '172.30.0.0/24' })
-  t.match((await api.ask('GET /networks/back?scope=swarm')).body, { Id: created.body.Id, Scope: 'swarm', Internal: true })
+  t.match((await api.ask('GET /networks/back?scope=swarm')).body, {
+    Id: created.body.Id,
+    Scope: 'swarm',
+    Internal: true,
+    Attachable: true,
+    IPAM,
+  })
   t.equal((await api.ask('GET /networks/back?scope=local')).status, 404)
   t.match(await api.ask('POST /networks/create', { Name: 'back' }), refusal(409, /^network with name back already exists$/))
   t.match(await api.ask('POST /networks/create', { Name: 'lan', Driver: 'macvlan' }), refusal(501, /skein network create/))
@@ -152,6 +171,25 @@ t.test('events go from the past into the present, each once', async (t) => {
   t.strictSame(await next(), ['secret', 'remove', secret.id, { name: 'ev' }])
   const until = `until=${Date.now() / 1000 + 0.2}&${filtered({ network: ['ev'], type: ['network'] })}`
   t.match(await text(await api.open(`GET /events?${until}`)), /^\{"Type":"network","Action":"create".*"timeNano":\d{19}\}\n$/)
+})
+
+t.test('the life of a task gives the events of a container', async (t) => {
+  const wanted = filtered({ type: ['container'], label: ['com.docker.swarm.service.name=once'] })
+  const lines = createInterface({ input: await api.open(`GET /events?${wanted}`) })[Symbol.asyncIterator]()
+  await peer.services.create({ name: 'once', task: { command: ['sh', '-c', 'exit 3'] }, restart: { when: 'none' } })
+  const seen: unknown[] = []
+  for await (const line of lines) {
+    const { Action, Actor } = JSON.parse(line)
+    seen.push([Action, Actor.Attributes.exitCode])
+    if (Action === 'die') await peer.services.remove('once')
+    if (Action === 'destroy') break
+  }
+  t.strictSame(seen, [
+    ['create', undefined],
+    ['start', undefined],
+    ['die', '3'],
+    ['destroy', undefined],
+  ])
 })
 
 t.test('the server has the rights and the namespace of its connection', async (t) => {

@@ -1,0 +1,56 @@
+/** The events of containers, which follow from the changes of their tasks. */
+import type { Service } from '../../contract/service-state.js'
+import type { Task } from '../../contract/tasks.js'
+import type { DockerEvent, ObjectChange } from '../event-json.js'
+import type { ApiWorld } from '../route.js'
+import { toDocker } from '../service-spec/translate.js'
+import { shownServicesOf } from '../shown-services.js'
+import { containerOf, labelsOf } from './identity.js'
+import { imageOf } from './present.js'
+import { stateOf } from './state.js'
+
+/** Services remembered by one stream. A removed one stays, so that the last events of its containers have their labels. */
+const servicesKeptMax = 1_000
+const life = ['create', 'start', 'die'] as const
+const stepsDone = { none: 0, created: 1, running: 2, exited: 3, dead: 3 }
+
+/** Returns a function for one stream, which must get the changes of services too. */
+export function containerEventsOf(world: ApiWorld): (change: ObjectChange, at: Date) => Promise<readonly DockerEvent[]> {
+  const services = new Map<string, Service | undefined>()
+  const keep = (id: string, service: Service | undefined): void => {
+    services.delete(id)
+    if (services.size >= servicesKeptMax) services.delete(services.keys().next().value as string)
+    services.set(id, service)
+  }
+  return async (change, at) => {
+    const object = change.type === 'set' ? change.object : change.was
+    if (change.kind === 'service') keep(object.id, object as Service)
+    if (change.kind !== 'task') return []
+    // A node that is away has not stopped its containers.
+    const [was, task] = [change.was as Task | undefined, { ...(object as Task), away: false }]
+    const done = stepsDone[stateOf(task) ?? 'none']
+    // A report may skip states, as for a task that ends at once.
+    const actions =
+      change.type === 'set'
+        ? life.slice(stepsDone[(was && stateOf({ ...was, away: false })) ?? 'none'], done)
+        : [...(done === stepsDone.running ? ['die'] : []), 'destroy']
+    if (done === 0 || actions.length === 0) return []
+    if (!services.has(task.service)) keep(task.service, (await shownServicesOf(world).find(task.service))?.service)
+    const service = services.get(task.service)
+    const shown = service && { service, spec: toDocker(service), previous: undefined, networks: [] }
+    const container = containerOf({ ...task, serviceName: service?.name ?? task.serviceName }, shown)
+    if (container === undefined) return []
+    return actions.map((action) => ({
+      type: 'container',
+      action,
+      id: container.id,
+      at,
+      attributes: {
+        ...labelsOf(container),
+        ...(action === 'die' && task.exitCode !== undefined && { exitCode: String(task.exitCode) }),
+        image: imageOf(container),
+        name: container.name,
+      },
+    }))
+  }
+}
