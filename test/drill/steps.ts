@@ -30,6 +30,8 @@ export type Change =
   | { readonly kind: 'deploy'; readonly version: Version }
   | { readonly kind: 'change-secret' }
   | { readonly kind: 'change-label' }
+  /** The app gets a new label from `docker service update`, through `skein docker-socket`. */
+  | { readonly kind: 'docker-update' }
   | { readonly kind: 'update-db' }
   /** The service gets another name in the file, which is deployed with `--prune`. */
   | { readonly kind: 'rename'; readonly service: 'app' | 'web'; readonly version: 'good' | 'crashing' }
@@ -96,6 +98,7 @@ const changeWords = {
   deploy: { version: versions },
   'change-secret': {},
   'change-label': {},
+  'docker-update': {},
   'update-db': {},
   rename: { service: ['app', 'web'], version: ['good', 'crashing'] },
   rollback: {},

@@ -11,6 +11,7 @@ import { type Change, crowdedReplicas, type Target } from '../steps.js'
 import { BrokenPromise } from '../story.js'
 import { autoscale } from './autoscale.js'
 import { saveCluster, saveDatabase } from './backups.js'
+import { relabelWithDocker } from './docker.js'
 import { moveData, restoreCopy } from './moves.js'
 import type { Operator } from './operator.js'
 import type { Shop } from './shop.js'
@@ -46,6 +47,10 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
       return deployGood(operator, { ...shop, app: { ...shop.app, key: `key-${edit}` } }, scene)
     case 'change-label':
       return deployGood(operator, { ...shop, app: { ...shop.app, label: `label-${edit}` } }, scene)
+    case 'docker-update': {
+      const app = { ...shop.app, label: `label-${edit}` }
+      return conclude(operator, { ...shop, app }, await relabelWithDocker(operator, app.label, scene.isTroubled), scene)
+    }
     case 'update-db':
       return updateDatabase(operator, { ...shop, dbSetting: edit }, scene)
     case 'rename':

@@ -4,6 +4,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js
 import type { Service } from '../../../lib/contract/service-state.js'
 import type { Change } from '../steps.js'
 import { autoscale } from './autoscale.js'
+import { relabelWithDocker } from './docker.js'
 import { isRunning } from './engine.js'
 import { backupKey } from './founding.js'
 import { judgeCommand } from './judge-truth.js'
@@ -25,6 +26,8 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await operator.deploy(edited('app', { secret: `key${serial}` }))
     case 'change-label':
       return await operator.deploy(edited('app', { label: `note${serial}` }))
+    case 'docker-update':
+      return await updateWithDocker(operator, `note${serial}`)
     case 'update-db':
       return await operator.deploy(edited('db', { version: `v${serial}` }))
     case 'rename': {
@@ -92,6 +95,14 @@ async function scale(operator: Operator, replicas: number): Promise<void> {
   const app = { ...wanted.app, replicas }
   operator.files = { ...files, app: { ...files.app, replicas } }
   operator.wanted = (await command(operator, `service scale shop_${app.name}=${replicas}`, app)) ? { ...wanted, app } : undefined
+}
+
+async function updateWithDocker(operator: Operator, label: string): Promise<void> {
+  const { world, weather, wanted = operator.files, files } = operator
+  const app = { ...wanted.app, label }
+  operator.files = { ...files, app: { ...files.app, label } }
+  const isDone = await judgeCommand(world, weather, () => relabelWithDocker(operator, `shop_${app.name}`, label), [app])
+  operator.wanted = isDone ? { ...wanted, app } : undefined
 }
 
 /** Only skein knows which version is the earlier one. The engines show whether that version runs. */

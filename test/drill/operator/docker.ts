@@ -1,0 +1,46 @@
+/** A script from the days of Swarm changes the app with the real docker command, through `skein docker-socket`. */
+import { runningOn } from '../judge/containers.js'
+import type { Output } from '../site/boot.js'
+import { BrokenPromise } from '../story.js'
+import type { Operator } from './operator.js'
+
+/** The docker command waits for ever, so it gets the operator's patience. */
+const script = `
+skein docker-socket /run/skein.sock >/dev/null & server=$!
+while [ ! -S /run/skein.sock ]; do kill -0 $server || exit 1; sleep 0.1; done
+timeout 150 docker --host unix:///run/skein.sock "$@"; code=$?
+kill $server; wait $server || code=1
+exit $code`
+
+async function docker({ desk, story }: Operator, ...words: readonly string[]): Promise<Output> {
+  story.tell(`  ${desk.name}$ docker ${words.join(' ')}`)
+  const output = await desk.run(['sh', '-c', script, 'sh', ...words])
+  story.tell(`    exit ${output.code}${output.code === 0 ? '' : `\n${output.stderr.trim()}`}`)
+  return output
+}
+
+/** Docker's command returns while old containers still drain, so skein is asked for the rollout's end. */
+export async function relabelWithDocker(operator: Operator, label: string, isTroubled: boolean): Promise<Output> {
+  const { app } = operator.shop.names
+  const pair = `shop.label=${label}`
+  const updated = await docker(
+    operator,
+    'service',
+    'update',
+    '--quiet',
+    '--label-add',
+    pair,
+    '--container-label-add',
+    pair,
+    `shop_${app}`,
+  )
+  if (updated.code !== 0) return updated
+  const ended = await operator.skein(['rollout', 'status', '--wait', `shop_${app}`])
+  if (ended.code !== 0 || isTroubled) return ended
+  const listed = await docker(operator, 'ps', '--quiet', '--filter', `label=${pair}`)
+  const [shown, running] = [listed.stdout.split('\n').filter(Boolean), await runningOn(operator.site.hosts)]
+  const { length } = running.filter(({ labels }) => labels['shop.label'] === label)
+  if (shown.length !== length)
+    throw new BrokenPromise('truth', `docker ps lists ${shown.length} new containers, and ${length} run`)
+  return ended
+}

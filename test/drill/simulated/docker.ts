@@ -1,0 +1,35 @@
+/** Makes the two requests of `docker service update`. Virtual time allows no socket, so they go straight to the routes. */
+import { silentLogger } from '../../../lib/base/logger.js'
+import { dockerErrorOf } from '../../../lib/docker-api/errors.js'
+import { routerOf } from '../../../lib/docker-api/http/router.js'
+import { worldOf } from '../../../lib/docker-api/serve.js'
+import { serviceRoutes } from '../../../lib/docker-api/services.js'
+import type { Operator } from './operator.js'
+import { noteLabel } from './programs.js'
+import type { Outcome } from './terminal.js'
+
+export async function relabelWithDocker({ world, terminal }: Operator, service: string, label: string): Promise<Outcome> {
+  const [{ cluster }, { clock }, { signal }] = [terminal, world.time, new AbortController()]
+  const find = routerOf(serviceRoutes(worldOf({ cluster, node: undefined, clock, logger: silentLogger, stopping: signal })))
+  const ask = async (method: string, url: string, sent?: unknown) => {
+    const { route, ...parts } = find(method, url)
+    const answer = await route.handle({
+      ...parts,
+      signal,
+      call: { signal },
+      header: () => undefined,
+      body: async (read) => read(sent, ''),
+    })
+    return JSON.parse(JSON.stringify(answer)).json
+  }
+  world.tell(`$ docker service update --container-label-add ${noteLabel}=${label} ${service}`)
+  try {
+    const { Version, Spec } = await ask('GET', `/services/${service}`)
+    Spec.TaskTemplate.ContainerSpec.Labels[noteLabel] = label
+    await ask('POST', `/services/${service}/update?version=${Version.Index}`, Spec)
+    return await terminal.run(`rollout status --wait ${service}`)
+  } catch (error) {
+    world.tell(`  failed: ${dockerErrorOf(error).message}`)
+    return { isDone: false, error }
+  }
+}
