@@ -37,7 +37,7 @@ export function dockerNodeOf(node: Node, TLSInfo: object) {
       Engine: { EngineVersion: engineVersionOf(node), Plugins: pluginList },
       TLSInfo,
     },
-    Status: { State: stateOf[state], ...(why !== '' && { Message: why }), Addr: hostOf(node) },
+    Status: { State: stateOf[state], ...(why !== '' && why.toLowerCase() !== state && { Message: why }), Addr: hostOf(node) },
     ...(role === 'manager' && {
       ManagerStatus: { ...(leader && { Leader: true }), Reachability: reachabilityOf[state], Addr: address },
     }),

@@ -1,4 +1,5 @@
 /** `/swarm` and `/info`: the cluster as a whole. */
+import { release } from 'node:os'
 import { isOneOf } from '../base/errors.js'
 import type { Call } from '../contract/call.js'
 import type { Node } from '../contract/nodes.js'
@@ -75,6 +76,7 @@ export function swarmRoutes(world: ApiWorld): readonly Route[] {
       ContainersRunning: running,
       ...asOneEngine,
       SystemTime: new Date(clock.wallMs()).toISOString(),
+      KernelVersion: world.node === undefined ? '' : release(),
       OSType: OS,
       Architecture,
       NCPU: Math.ceil(total('cpuNanos') / 1e9),
@@ -122,9 +124,10 @@ const asOneEngine = {
   PidsLimit: true,
   OomKillDisable: true,
   IPv4Forwarding: true,
+  BridgeNfIptables: true,
+  BridgeNfIp6tables: true,
   Debug: false,
   LoggingDriver: 'json-file',
-  KernelVersion: '',
   OperatingSystem: 'skein cluster',
   IndexServerAddress: 'https://index.docker.io/v1/',
   Labels: [],

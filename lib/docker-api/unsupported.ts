@@ -2,8 +2,6 @@
 import { DockerError, unsupported } from './errors.js'
 import { json, type Route, route } from './route.js'
 
-const onEngine = "use the socket of a node's own engine"
-
 /** For these, the status and the beginning of the text are those of an engine that is a swarm's manager. */
 const ofSwarm: readonly (readonly [pattern: string, status: number, words: string])[] = [
   ['POST /swarm/init', 503, 'This node is already part of a swarm. To found another cluster, use `skein up` on a new directory.'],
@@ -62,7 +60,7 @@ const refused: readonly (readonly [patterns: string, what: string, instead: stri
     'connecting single containers',
     'use `docker service update --network-add` or `skein service update`',
   ],
-  ['* /plugins/{name}', 'plugins', `${onEngine}, which \`skein node ls\` lists`],
+  ['* /plugins/{name}', 'plugins', 'install them in the engine of each node that `skein node ls` lists'],
   ['GET /system/df', 'the use of disks', 'use `skein volume ls` and `skein image ls`'],
 ]
 

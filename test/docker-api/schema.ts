@@ -26,7 +26,7 @@ interface Definition {
 }
 
 /** Fields that a real engine sends at API 1.50 and the definition lacks, by the end of their path. `^` is the root. */
-const undeclared: readonly string[] = ['^.ID', '^.Warnings', '.PreviousSpec']
+const undeclared: readonly string[] = ['^.ID', '^.Warnings', '^.BridgeNfIptables', '^.BridgeNfIp6tables', '.PreviousSpec']
 /** Values that a real engine sends and the definition's lists lack. */
 const unlisted: readonly unknown[] = ['rollback_started', 'rollback_paused', 'rollback_completed']
 
