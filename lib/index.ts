@@ -18,7 +18,17 @@ export type { Diagnosis, DoctorOptions, Finding } from './contract/doctor.js'
 export type { ClusterEvent, EventOptions } from './contract/events.js'
 export type { BuildOptions, BuildSpec, BuiltImage, Images, LoginSpec, Registries, Registry } from './contract/images.js'
 export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from './contract/jobs.js'
-export type { KeyChange, KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyReading, KeyWrite, KV } from './contract/kv.js'
+export type {
+  KeyChange,
+  KeyCheck,
+  KeyEntry,
+  KeyLifetime,
+  KeyList,
+  KeyListOptions,
+  KeyReading,
+  KeyWrite,
+  KV,
+} from './contract/kv.js'
 export type {
   Claimant,
   CronOptions,

@@ -37,12 +37,21 @@ export interface KeyList extends AsyncIterable<KeyEntry> {
   readonly version: Promise<Version>
 }
 
+export interface KeyListOptions extends Call {
+  /** The largest number of entries. Default: all. */
+  readonly limit?: number | undefined
+  /** Begins at this key, or at the next one if it does not exist. */
+  readonly start?: string | undefined
+  /** Begins past this key. Pass the last key of one page to get the next page. */
+  readonly after?: string | undefined
+}
+
 /** Each write replaces the key's lifetime. Without these options the key stays until it is deleted. */
 export interface KeyLifetime {
   /** The leader deletes the key this many milliseconds after the write. From 1 to a year. */
-  readonly ttlMs?: number
+  readonly ttlMs?: number | undefined
   /** The key is deleted when this peer or client stops, dies, or loses contact with the leader for 10 s. See `KV.onLost`. */
-  readonly ephemeral?: boolean
+  readonly ephemeral?: boolean | undefined
 }
 
 export type KeyCheck =
@@ -82,8 +91,19 @@ export interface KV {
    */
   get(
     key: string,
-    o?: Call & { readonly stale?: boolean },
+    o?: Call & { readonly stale?: boolean | undefined },
   ): Promise<{ readonly value: Uint8Array; readonly version: Version } | undefined>
+  /** Like `get`, but resolves with only the value, decoded as UTF-8. */
+  getText(key: string, o?: Call & { readonly stale?: boolean | undefined }): Promise<string | undefined>
+  /**
+   * Like `get`, but resolves with only the value, parsed as JSON. `T` is not checked.
+   * @throws ERR_SKEIN_PRECONDITION if the value is not JSON
+   * @example
+   * await cluster.kv.putJson('settings', { theme: 'dark' })
+   * const settings = await cluster.kv.getJson<{ theme: string }>('settings')
+   * console.log(settings?.theme)
+   */
+  getJson<T = unknown>(key: string, o?: Call & { readonly stale?: boolean | undefined }): Promise<T | undefined>
   /** Like `get`, but also gives a version to watch from, whether or not the key exists. */
   read(key: string, o?: Call): Promise<KeyReading>
   /**
@@ -97,8 +117,23 @@ export interface KV {
   put(
     key: string,
     value: Uint8Array | string,
-    o?: Call & KeyLifetime & { readonly ifVersion?: Version | 'absent' },
+    o?: Call & KeyLifetime & { readonly ifVersion?: Version | 'absent' | undefined },
   ): Promise<Version>
+  /**
+   * Like `put`, with the value as `JSON.stringify` writes it.
+   * @throws ERR_SKEIN_INVALID_OPTION if the value has no JSON form, such as undefined, a bigint or a circle
+   */
+  putJson(
+    key: string,
+    value: unknown,
+    o?: Call & KeyLifetime & { readonly ifVersion?: Version | 'absent' | undefined },
+  ): Promise<Version>
+  /**
+   * Lets a key live for `ttlMs` from now. Its value and version stay. Resolves with false if the key does not exist. Needs level 5.
+   * @example
+   * if (!(await cluster.kv.touch('session/42', { ttlMs: 60_000 }))) console.log('the session has ended')
+   */
+  touch(key: string, o: Call & { readonly ttlMs: number }): Promise<boolean>
   /**
    * Removes a key. Without `ifVersion`, a key that does not exist is no error.
    * @throws ERR_SKEIN_VERSION_CONFLICT if `ifVersion` does not match, including when the key no longer exists
@@ -110,7 +145,7 @@ export interface KV {
    * @example
    * for await (const { key, value } of cluster.kv.list('session/')) console.log(key, Buffer.from(value).toString())
    */
-  list(prefix: string, o?: Call): KeyList
+  list(prefix: string, o?: KeyListOptions): KeyList
   /**
    * Yields the changes of keys with this prefix, after `since` or from the first read. Ends on abort or stop.
    * @example
@@ -182,9 +217,15 @@ export const kvVerbs = {
     level: 3,
     isQueued: true,
   }),
-  /** A page: the keys past `after`. In a list of all namespaces, `afterIn` is the namespace of that key. */
+  /** A page: the keys past `after`. In a list of all namespaces, `afterIn` is the namespace of that key. `start` and `limit` came with release 0.5.0. */
   'kv.list': verb({
-    params: v.strictObject({ prefix: key, after: v.optional(key), afterIn: v.optional(ref) }),
+    params: v.strictObject({
+      prefix: key,
+      after: v.optional(key),
+      afterIn: v.optional(ref),
+      start: v.optional(key),
+      limit: v.optional(count),
+    }),
     result: returns<List<KeyEntry> & { readonly more: boolean }>(),
     effect: 'read',
     stale: 'refused',
@@ -236,6 +277,16 @@ export const kvVerbs = {
     access: 'everybody',
     keyRole: 'coordinator',
     level: 3,
+    isBrief: true,
+    isQueued: true,
+  }),
+  'kv.touch': verb({
+    params: v.strictObject({ key, ttlMs: ttlSchema.wrapped }),
+    result: returns<boolean>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 5,
     isBrief: true,
     isQueued: true,
   }),

@@ -131,6 +131,15 @@ export interface Locks {
    * if (lock !== undefined) await cluster.kv.delete('scratch').finally(() => lock.release())
    */
   tryAcquire(name: string, o?: LockOptions): Promise<Lock | undefined>
+  /**
+   * Acquires the lock, calls `work`, and releases the lock when the work has settled. Resolves or rejects as the work does.
+   * @throws as `acquire`
+   * @example
+   * await cluster.locks.with('invoice:42', ({ fence, signal }) =>
+   *   fetch(`https://billing.example.com/invoices/42?fence=${fence}`, { method: 'POST', signal }),
+   * )
+   */
+  with<T>(name: string, work: (lock: Lock) => T | PromiseLike<T>, o?: LockOptions): Promise<T>
   /** The held locks, with the processes that wait for them. */
   list(o?: Call): Promise<List<Duty>>
 }
@@ -138,6 +147,13 @@ export interface Locks {
 export interface Duties {
   /** Leader work, singletons, schedules and locks, by name. */
   list(o?: Call): Promise<List<Duty>>
+  /**
+   * Has the holder of a schedule run it now, or after the run that is under way. Resolves when the cluster has stored the request.
+   * Requests that wait together share one run. The schedule's own times stay. Needs level 5.
+   * @throws ERR_SKEIN_NOT_FOUND if no process offers a schedule with this name
+   * @example await cluster.duties.run('report')
+   */
+  run(name: string, o?: Call): Promise<void>
   /**
    * Ends every lease of this namespace, with its locks, turns and ephemeral keys, so that the namespace can be removed. Revoke its
    * access keys first: a holder that can still call learns of the loss only afterwards, and offers its work again.
@@ -185,6 +201,8 @@ export interface Grant {
   readonly repeatMs?: number
   /** For a schedule: the latest time that was started or skipped. Leaders before release 0.5.0 omit it. */
   readonly settledMs?: number
+  /** For a schedule: a run was requested, and has not started. */
+  readonly isRequested?: true
 }
 
 export const claimNameWords = `expected text of 1 to ${claimNameBytesMax} bytes without control characters`
@@ -295,6 +313,16 @@ export const leaseVerbs = {
     level: 3,
     lane: 'claims',
   }),
+  /** Starts the run that `duties.run` requested. Returns null if no request waits. */
+  'runs.take': verb({
+    params: v.strictObject({ ticket: id }),
+    result: returns<{ readonly fence: number; readonly forMs: number } | null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 5,
+    lane: 'claims',
+  }),
   /** Returns how many runs in a row have failed, on any peer. */
   'runs.end': verb({
     params: v.strictObject({ ticket: id, fence: count, error: v.optional(v.pipe(v.string(), v.maxLength(runErrorCharsMax))) }),
@@ -323,6 +351,14 @@ export const leaseVerbs = {
     keyRole: 'coordinator',
     level: 5,
     lane: 'claims',
+  }),
+  'duties.run': verb({
+    params: v.strictObject({ name: claimName }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 5,
   }),
   'duties.evict': verb({
     params: nothing,

@@ -2,9 +2,9 @@
 
 import { abortable } from '../base/abort.js'
 import { SkeinError } from '../base/errors.js'
-import { pause } from '../base/pause.js'
+import { pause, settlesWithin } from '../base/pause.js'
 import type { Call, CallHead } from '../contract/call.js'
-import { headOf, refuseUnknown } from '../contract/call-options.js'
+import { countdown, headOf, refuseUnknown } from '../contract/call-options.js'
 import type { Coordination, Duty, LeaseOptions, Lock, LockOptions, Registration, Turn } from '../contract/leases.js'
 import type { List } from '../contract/objects.js'
 import { leaderDuty } from '../model/lease.js'
@@ -54,10 +54,28 @@ export class Coordinator {
         this.#warnings.bareNumber('locks.tryAcquire', o, 'waitMs', extra)
         return await unlessHeld(this.#acquire(name, { ...o, waitMs: o?.waitMs ?? 0 }))
       },
+      with: async (name, work, o) => {
+        this.#warnings.bareNumber('locks.with', o, 'waitMs')
+        if (typeof work !== 'function') throw unexpected(labelOf('lock', name), 'work', 'expected a function', work)
+        const lock = await this.#acquire(name, o)
+        try {
+          return await work(lock)
+        } finally {
+          await lock.release()
+        }
+      },
       list: (o) => this.#list('locks.list', { only: 'lock' }, o),
     },
     duties: {
       list: (o) => this.#list('duties.list', {}, o),
+      run: async (name, o) => {
+        const [{ clock, caller }, label] = [this.#world, labelOf('schedule', name)]
+        const rest = countdown(clock, headOf('duties.run', o))
+        // `cron` returns before the cluster knows the schedule.
+        const queued = this.#named.get(name)?.queued ?? Promise.resolve()
+        await settlesWithin(o?.signal ? abortable(queued, o.signal, label) : queued, clock, rest().deadlineMs)
+        await caller.call('duties.run', { name }, rest())
+      },
       evict: async (o) => void (await this.#world.caller.call('duties.evict', {}, headOf('duties.evict', o))),
     },
     singleton: (name, work, o) => {

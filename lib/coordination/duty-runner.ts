@@ -34,6 +34,7 @@ export class DutyRunner {
   readonly world: HolderWorld
   readonly #pool: LeasePool
   readonly #refused: RefusalQueue
+  readonly #queued = deferred()
   #active: AbortController | undefined
   #loop: Promise<void> = Promise.resolve()
   /** The last call of the work, however long it takes. */
@@ -50,6 +51,11 @@ export class DutyRunner {
   /** Resolves when the work has settled, or has ignored its signal for `settleMs`. */
   get settled(): Promise<unknown> {
     return this.#settled
+  }
+
+  /** Resolves when the cluster first knows of the offer. */
+  get queued(): Promise<void> {
+    return this.#queued.promise
   }
 
   /** May be called again after `stop`. */
@@ -193,6 +199,7 @@ export class DutyRunner {
     try {
       await claim.ask({ ...wanted, ifFree: false })
       report?.('accepted')
+      this.#queued.resolve()
       const grant = await claim.grant
       if (grant === undefined || claim.signal.aborted) return
       await hold(this, claim, grant)

@@ -14,6 +14,9 @@ export class OwnClaim implements ClaimListener {
   readonly signal: AbortSignal
   /** Called when the cluster no longer keeps the claim for the app: at its release, or when its lease ends. */
   onOver: (() => void) | undefined
+  /** For a schedule: a run may have been requested. The holder resets this before it asks for that run. */
+  isRunRequested = false
+  onRunRequested: (() => void) | undefined
   readonly #ended = new AbortController()
   /** Created on first use, because locks never yield. */
   #yielding: AbortController | undefined
@@ -64,6 +67,9 @@ export class OwnClaim implements ClaimListener {
   granted(grant: Grant): void {
     this.#grant.resolve(grant)
     if (grant.shouldYield) this.#yield()
+    if (grant.isRequested !== true) return
+    this.isRunRequested = true
+    this.onRunRequested?.()
   }
 
   #yield(): void {

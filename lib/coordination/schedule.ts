@@ -48,8 +48,13 @@ export function holdForSchedule(
         if (!running.aborted) await skipped.duringRun(lease.wallMs())
       }
     }
-    const start = async (forMs: number): Promise<boolean> => {
-      const fence = await lease.call('runs.start', { ticket, forMs })
+    const start = async (forMs: number): Promise<boolean> => await run(await lease.call('runs.start', { ticket, forMs }), forMs)
+    const startRequested = async (): Promise<boolean> => {
+      claim.isRunRequested = false
+      const taken = await lease.call('runs.take', { ticket })
+      return taken !== null && (await run(taken.fence, taken.forMs))
+    }
+    const run = async (fence: number | null, forMs: number): Promise<boolean> => {
       if (fence === null || claim.signal.aborted) return false
       const running = new AbortController()
       const unlisten = whenAborted(claim.signal, () => running.abort())
@@ -70,12 +75,17 @@ export function holdForSchedule(
       const dueMs = latestTime(timetable, missed === 'skip' ? Math.max(doneMs, nowMs - lateMsMax) : doneMs, nowMs)
       await skipped.upTo(dueMs === undefined ? nowMs : dueMs - 1, why)
       skipped.settle(nowMs)
-      const hasRun: boolean = dueMs !== undefined && (await start(dueMs))
+      const hasRun: boolean = dueMs === undefined ? claim.isRunRequested && (await startRequested()) : await start(dueMs)
       doneMs = missed === 'skip' && hasRun ? lease.wallMs() : nowMs
       // A run that blocked the event loop could not report the times that passed.
       await skipped.upTo(doneMs, 'busy')
       why = hasRun && latestTime(timetable, doneMs, lease.wallMs()) !== undefined ? 'busy' : 'absent'
-      await untilNextTime(clock, lease, timetable, doneMs, claim.yielding)
+      if (claim.isRunRequested) continue
+      const woken = new AbortController()
+      claim.onRunRequested = () => woken.abort()
+      const unlisten = whenAborted(claim.yielding, claim.onRunRequested)
+      await untilNextTime(clock, lease, timetable, doneMs, woken.signal)
+      unlisten()
     }
   }
 }

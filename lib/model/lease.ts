@@ -96,6 +96,8 @@ export interface DutyRecord extends InNamespace {
   readonly skips?: readonly Skip[]
   /** Covers every scheduled time that was ever started. Ascending. */
   readonly started: readonly Span[]
+  /** When a run outside the timetable was requested. Absent once that run has started. From level 5 on. */
+  readonly requestedMs?: number
   /** The timetable of the latest holder. */
   readonly timetable?: Timetable
 }

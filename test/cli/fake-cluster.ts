@@ -176,8 +176,8 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
       state.namespacesAsked.push(name)
       return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>
     },
-    locks: { acquire: needsPeers, tryAcquire: needsPeers, list: needsPeers },
-    duties: { list: needsPeers, evict: needsPeers },
+    locks: { acquire: needsPeers, tryAcquire: needsPeers, with: needsPeers, list: needsPeers },
+    duties: { list: needsPeers, run: needsPeers, evict: needsPeers },
     singleton: needsPeers,
     cron: needsPeers,
   }
@@ -499,6 +499,10 @@ function plainCalls(state: FakeState): PlainCalls {
       watch: needsPeers,
       transaction: needsPeers,
       increment: needsPeers,
+      getText: needsPeers,
+      getJson: needsPeers,
+      putJson: needsPeers,
+      touch: needsPeers,
     },
     broadcast: needsPeers,
     subscribe: needsPeers,

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { connect } from '../../lib/index.js'
-import { startPeer } from './support.js'
+import { eventually, startPeer } from './support.js'
 
 t.test('keys of many MiB are listed whole and in order, over a link as well, while heartbeats go on', async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
@@ -38,4 +38,49 @@ t.test('a conditional delete needs the current version, and a watch reports the 
   t.match(put, { type: 'set', object: { id: 'lock', value: Buffer.from('another’s') } })
   t.ok(put.object.updatedAt.getTime() >= beganMs)
   t.match(removed, { type: 'removed', was: { id: 'lock', version: now, value: Buffer.from('another’s') } })
+})
+
+t.test('everyday forms', async (t) => {
+  const peer = await startPeer(t, { name: 'm1' })
+  await peer.namespaces.create({ name: 'shop' })
+  for (const { kv, locks } of [peer, peer.namespace('shop')]) {
+    const version = await kv.putJson('j', { größe: [1, null] }, { ttlMs: 60_000, ifVersion: undefined, ephemeral: undefined })
+    t.strictSame(await kv.getJson('j'), { größe: [1, null] })
+    t.equal(await kv.getText('j', { stale: undefined }), '{"größe":[1,null]}')
+    t.strictSame([await kv.getText('none'), await kv.getJson('none')], [undefined, undefined])
+    for (const value of [undefined, 1n]) await t.rejects(kv.putJson('j', value), { message: /^kv.putJson: value: / })
+
+    t.same([await kv.touch('j', { ttlMs: 3_600_000 }), await kv.touch('none', { ttlMs: 1 })], [true, false])
+    const { keyVersion, expiresAt } = await kv.read('j')
+    t.equal(keyVersion, version)
+    t.ok(Number(expiresAt) > Date.now() + 60_000)
+    await t.rejects(kv.touch('j', 5 as never), { message: /^kv.touch: expected a lifetime/ })
+    await kv.touch('j', { ttlMs: 1 })
+    await eventually('the key ends', async () => (await kv.get('j')) === undefined)
+
+    for (const key of ['k', 'k/a', 'k/b', 'k/c', 'k/d', 'l']) await kv.put(key, new Uint8Array(600 * 1024))
+    await t.rejects(kv.getJson('k'), { code: 'ERR_SKEIN_PRECONDITION' })
+    const cases = [
+      [{ limit: 3 }, 'abc'],
+      [{ limit: 0 }, ''],
+      [{ start: 'k/b' }, 'bcd'],
+      [{ start: 'k/bb', limit: 1 }, 'c'],
+      [{ start: 'k', limit: undefined }, 'abcd'],
+      [{ start: 'l' }, ''],
+      [{ after: 'k/b' }, 'cd'],
+    ] as const
+    for (const [options, expected] of cases) {
+      let listed = ''
+      for await (const { key } of kv.list('k/', options)) listed += key.slice(2)
+      t.equal(listed, expected, JSON.stringify(options))
+    }
+    t.throws(() => kv.list('', { limit: -1 }), { message: /^kv.list: limit: / })
+
+    t.equal(await locks.with('one', async () => (await locks.tryAcquire('one')) ?? 'held'), 'held')
+    await t.rejects(
+      locks.with('one', () => Promise.reject(new Error('no'))),
+      { message: 'no' },
+    )
+    t.same((await locks.list()).items, [])
+  }
 })

@@ -204,3 +204,27 @@ t.test('a schedule that is mistyped or never fires is refused at once', async (t
   for (const [expression, o, message] of cases)
     t.throws(() => a.app.cron('r', expression, () => undefined, o), { code: 'ERR_SKEIN_INVALID_OPTION', message })
 })
+
+for (const missed of ['skip', 'run-once'] as const)
+  t.test(`${missed}: a requested run starts at once, or after the run under way, and the schedule keeps its times`, async (t) => {
+    const { cluster, runs, a } = await schedule(missed)
+    await cluster.settle(a.app.duties.run('report'))
+    await cluster.run(500)
+    t.match(runs, [/^a0/], 'also right after cron()')
+    const { duties } = cluster.start('b').app
+    await cluster.settle(Promise.all([duties.run('report'), duties.run('report')]))
+    t.equal(runs.length, 1)
+    await cluster.run(16_000)
+    t.same(runs.slice(2), ['a5', 'a15'], 'two waiting requests share a run')
+    await t.rejects(cluster.settle(duties.run('other')), { code: 'ERR_SKEIN_NOT_FOUND' })
+  })
+
+t.test('a request outlives the holder that could not serve it', async (t) => {
+  const { cluster, runs, start, a } = await schedule('skip')
+  const b = start('b')
+  await cluster.run(5_500)
+  await cluster.settle(b.app.duties.run('report'))
+  a.kill()
+  await cluster.run(5_000)
+  t.match(runs, ['a5', /^b5\./])
+})

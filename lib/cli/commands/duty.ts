@@ -11,6 +11,7 @@ export function addDutyCommands(program: Command, act: Act): void {
   const add = (usage: string, words: string): Command => addSharedOptions(duty.command(usage).description(words))
   add('ls', 'list duties, schedules and locks with their holders').addOption(allNamespacesOption()).action(act(list))
   add('runs <name>', 'list the last runs of a duty or schedule').action(act(runs))
+  add('run <name>', 'run a schedule now, besides its own times').action(act(runNow))
 }
 
 async function list(session: Session): Promise<ExitCode> {
@@ -47,6 +48,12 @@ async function runs(session: Session, name: string): Promise<ExitCode> {
     { head: 'OUTCOME', text: ({ outcome, error }) => (error === undefined ? outcome : `${outcome}: ${error}`) },
   ]
   session.output.list({ ...duties, items: duty.runs }, columns, ({ fence }) => String(fence))
+  return exitCodes.done
+}
+
+async function runNow(session: Session, name: string): Promise<ExitCode> {
+  await (await session.cluster()).duties.run(name, session.call)
+  session.output.value({ name }, `Requested a run of ${name}. See skein duty runs ${name}.`, name)
   return exitCodes.done
 }
 

@@ -9,8 +9,8 @@ import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { CallHead } from '../../contract/call.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../contract/call-options.js'
-import type { ControlCaller, Params, Result, Verb } from '../../contract/control.js'
-import type { KeyCheck, KeyEntry, KeyLifetime, KeyList, KeyWrite, KV } from '../../contract/kv.js'
+import type { ControlCaller, Params, Verb } from '../../contract/control.js'
+import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../contract/kv.js'
 import { ttlSchema, ttlWords } from '../../contract/kv.js'
 import type { Version } from '../../contract/objects.js'
 import { readParams } from '../../contract/read-params.js'
@@ -18,12 +18,13 @@ import type { HeldLease } from '../../coordination/held-lease.js'
 import { transactionBytesMax, transactionItemsMax } from '../../model/kv.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
 import { EphemeralKeys } from './ephemeral-keys.js'
+import { keyList } from './kv-list.js'
+import { jsonOf, parsed, textOf } from './kv-text.js'
 import { watchKeys } from './kv-watch.js'
 
 /** Resolves with the lease that ends with this peer or client. */
 export type ProcessLease = (head: CallHead) => Promise<Pick<HeldLease, 'id' | 'signal' | 'writeKeys'>>
 type WireWrite = Params<'kv.transaction'>['writes'][number]
-type Page = Result<'kv.list'>
 
 const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
 
@@ -58,29 +59,43 @@ export function kvOver(
     const rest = { ...head, deadlineMs: Math.max(1, endMs - clock.now()) }
     return await lease.writeKeys(() => caller.call('kv.transaction', { ...params, writes: leased }, rest))
   }
+  const put = async (name: string, ...[key, value, o]: Parameters<KV['put']>): Promise<Version> => {
+    const head = headOf(name, o, putOptions)
+    warnings.bareNumber(name, o, 'ttlMs')
+    const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
+    const params = readParams('kv.put', { key, value: toBytes(value), ...conditionOf(o) }, name)
+    if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
+    checkPutWithLifetime(name, params, ttlMs, ephemeral)
+    const write = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
+    return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [write], head)
+  }
+  const get = async (name: string, ...[key, o]: Parameters<KV['get']>) => {
+    const head = headOf(name, o, ['stale'])
+    return (await caller.call('kv.get', readParams('kv.get', { key, stale: o?.stale ?? false }, name), head)) ?? undefined
+  }
   return {
-    get: async (key, o) => (await call('kv.get', { key, stale: o?.stale ?? false }, headOf('kv.get', o, ['stale']))) ?? undefined,
+    get: (key, o) => get('kv.get', key, o),
+    getText: async (key, o) => textOf((await get('kv.getText', key, o))?.value),
+    getJson: async (key, o) => parsed(key, textOf((await get('kv.getJson', key, o))?.value)),
     async read(key, o) {
       const reading = await call('kv.read', { key }, headOf('kv.read', o))
       return { ...reading, value: reading.value } // the wire omits an undefined value
     },
-    async put(key, value, o) {
-      const head = headOf('kv.put', o, putOptions)
-      warnings.bareNumber('kv.put', o, 'ttlMs')
-      const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
-      const params = readParams('kv.put', { key, value: toBytes(value), ...conditionOf(o) })
-      if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
-      checkPutWithLifetime(params, ttlMs, ephemeral)
-      const write = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
-      return await transact(ifVersion === undefined ? [] : [{ key, version: ifVersion }], [write], head)
+    put: (key, value, o) => put('kv.put', key, value, o),
+    putJson: async (key, value, o) => await put('kv.putJson', key, jsonOf(value), o),
+    async touch(key, o) {
+      const head = headOf('kv.touch', o, ['ttlMs'])
+      if (o?.ttlMs === undefined)
+        throw invalidOption('ttlMs', 'kv.touch: expected a lifetime, as in { ttlMs: 60_000 }', undefined)
+      return await call('kv.touch', { key, ttlMs: o.ttlMs }, head)
     },
     async delete(key, o, ...extra) {
       warnings.bareNumber('kv.delete', o, 'ifVersion', extra)
       await call('kv.delete', { key, ...conditionOf(o) }, headOf('kv.delete', o, ['ifVersion']))
     },
-    list(prefix, o) {
-      headOf('kv.list', o)
-      return keyList((last) => call('kv.list', { prefix, ...(last && positionOf(last)) }, headOf('kv.list', o)))
+    list(prefix, o, ...extra) {
+      warnings.bareNumber('kv.list', o, 'limit', extra)
+      return keyList(prefix, o, (params, head) => call('kv.list', params, head))
     },
     watch(prefix, o) {
       warnings.bareNumber('kv.watch', o, 'since')
@@ -102,35 +117,19 @@ export function kvOver(
   }
 }
 
-function positionOf({ key, namespace }: KeyEntry): Omit<Params<'kv.list'>, 'prefix'> {
-  return { after: key, ...(namespace !== undefined && { afterIn: namespace }) }
-}
-
-/** The entries and the version share the first page, which is read when either is first used. */
-function keyList(read: (last: KeyEntry | undefined) => Promise<Page>): KeyList {
-  let first: Promise<Page> | undefined
-  const firstPage = (): Promise<Page> => {
-    first ??= read(undefined)
-    return first
-  }
-  async function* entries(): AsyncGenerator<KeyEntry> {
-    for (let page = await firstPage(); ; page = await read(page.items.at(-1))) {
-      yield* page.items
-      if (!page.more) return
-    }
-  }
-  const list: AsyncIterable<KeyEntry> = entries()
-  return Object.defineProperty(list, 'version', { get: async () => (await firstPage()).version }) as KeyList
-}
-
 /** A put with a lifetime travels as a transaction. These checks come first, so that an error names the put's own option. */
-function checkPutWithLifetime({ key, value, ifVersion }: Params<'kv.put'>, ttlMs: unknown, ephemeral: unknown): void {
-  if (!v.is(ttlSchema, ttlMs)) throw invalidOption('ttlMs', `kv.put: ttlMs: ${ttlWords}`, ttlMs)
-  if (typeof ephemeral !== 'boolean') throw invalidOption('ephemeral', 'kv.put: ephemeral: expected true or false', ephemeral)
+function checkPutWithLifetime(
+  name: string,
+  { key, value, ifVersion }: Params<'kv.put'>,
+  ttlMs: unknown,
+  ephemeral: unknown,
+): void {
+  if (!v.is(ttlSchema, ttlMs)) throw invalidOption('ttlMs', `${name}: ttlMs: ${ttlWords}`, ttlMs)
+  if (typeof ephemeral !== 'boolean') throw invalidOption('ephemeral', `${name}: ephemeral: expected true or false`, ephemeral)
   // A condition repeats the key.
   const size = Buffer.byteLength(key) * (ifVersion === undefined ? 1 : 2) + value.length
   if (size <= transactionBytesMax) return
-  const words = `kv.put: ${size} bytes of key and value, at most ${transactionBytesMax} with a lifetime; store a smaller value`
+  const words = `${name}: ${size} bytes of key and value, at most ${transactionBytesMax} with a lifetime; store a smaller value`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'value', size, limit: transactionBytesMax })
 }
 
@@ -183,6 +182,6 @@ function isEphemeral(write: KeyWrite): boolean {
   return 'ephemeral' in write && write.ephemeral === true
 }
 
-function conditionOf<T>(o: { readonly ifVersion?: T } | undefined): { readonly ifVersion?: T } {
+function conditionOf<T>(o: { readonly ifVersion?: T | undefined } | undefined): { readonly ifVersion?: T } {
   return o?.ifVersion === undefined ? {} : { ifVersion: o.ifVersion }
 }

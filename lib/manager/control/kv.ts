@@ -23,6 +23,11 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
     const { namespace } = context
     return writer.submit(namespace === defaultNamespace ? ops : ops.map((op) => ({ ...op, namespace })), context)
   }
+  const resultOf = async (op: KeyOp, context: CallContext): Promise<number> => {
+    const { result } = await store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
+    if (result !== undefined) return result
+    throw invalidOption('requestId', `${op.op}: this requestId belongs to a different call; use a new id`, context.requestId)
+  }
   return {
     'kv.get': async ({ key }, { namespace }) => {
       const found = store.view().key(key, namespace)
@@ -39,18 +44,8 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
     },
     'kv.transaction': async ({ checks, writes }, context) =>
       await submit([...checks.map((check): KeyOp => ({ op: 'kv.check', ...check })), ...writes.flatMap(opsOf)], context),
-    'kv.increment': async (params, context) => {
-      const { result } = await store.submit(
-        [{ op: 'kv.increment', ...params, ...inNamespace(context.namespace) }],
-        submissionOf(context),
-      )
-      if (result !== undefined) return result
-      throw invalidOption(
-        'requestId',
-        'kv.increment: this requestId belongs to a different call; use a new id',
-        context.requestId,
-      )
-    },
+    'kv.increment': (params, context) => resultOf({ op: 'kv.increment', ...params }, context),
+    'kv.touch': async (params, context) => (await resultOf({ op: 'kv.touch', ...params }, context)) === 1,
     'kv.put': (params, context) => submit([{ op: 'kv.put', ...params }], context),
     'kv.puts': async ({ puts }, context) => {
       // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
@@ -68,18 +63,23 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
       return null
     },
     'kv.list': async (params, context) => {
-      const { items, more } = pageOf(keysSeen(store.view(), context, params))
+      const { items, more } = pageOf(keysSeen(store.view(), context, params), params.limit)
       return { items: items.map(presentKey), version: store.view().version, stale: false, more }
     },
   }
 }
 
-function* keysSeen(view: View, sight: Sight, { prefix, after, afterIn }: Params<'kv.list'>): Generator<KeyValue> {
+function* keysSeen(view: View, sight: Sight, { prefix, after, afterIn, start }: Params<'kv.list'>): Generator<KeyValue> {
+  function* keysIn(namespace: string, past: string | undefined): Generator<KeyValue> {
+    const startsLater = start !== undefined && (past === undefined || past < start)
+    const atStart = startsLater && start.startsWith(prefix) ? view.key(start, namespace) : undefined
+    if (atStart !== undefined) yield atStart
+    yield* view.keys(prefix, startsLater ? start : past, namespace)
+  }
   const first = sight.seesAll ? (afterIn ?? defaultNamespace) : sight.namespace
-  yield* view.keys(prefix, after, first)
+  yield* keysIn(first, after)
   const later = namespacesSeen(view, sight).slice(1)
-  for (const namespace of later)
-    if (first === defaultNamespace || namespace > first) yield* view.keys(prefix, undefined, namespace)
+  for (const namespace of later) if (first === defaultNamespace || namespace > first) yield* keysIn(namespace, undefined)
 }
 
 /** If one put may be retried, the whole call fails. The retry finds the outcomes of the others by their request ids. */

@@ -73,6 +73,12 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
       const [run] = runsOf(ticket, context)
       return run?.ticket === ticket && run.forMs === forMs && run.outcome === 'running' ? run.fence : null
     },
+    'runs.take': async ({ ticket }, context) => {
+      await write({ op: 'run.take', ticket }, context)
+      const [run] = runsOf(ticket, context)
+      if (run?.ticket !== ticket || run.outcome !== 'running' || run.forMs === undefined) return null
+      return { fence: run.fence, forMs: run.forMs }
+    },
     'runs.end': async (end, context) => {
       await write({ op: 'run.end', ...end }, context)
       return failuresInRow(runsOf(end.ticket, context))
@@ -91,6 +97,10 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
       // The whole history of all namespaces would not fit in one answer.
       const shown = context.seesAll ? items.map((duty) => ({ ...duty, runs: duty.runs.slice(0, 1) })) : items
       return { items: shown, version: view.version, stale: false }
+    },
+    'duties.run': async ({ name }, context) => {
+      await write({ op: 'run.request', name }, context)
+      return null
     },
     'duties.evict': async (_, context) => {
       if (context.namespace === defaultNamespace) throw notForDefault()

@@ -250,11 +250,14 @@ export function ownCopy(value: Uint8Array): Uint8Array {
 const pageBytes = 1024 * 1024
 
 /** Takes the keys that fit in one answer, and reports whether more remain. */
-export function pageOf(keys: Iterable<KeyValue>): { readonly items: readonly KeyValue[]; readonly more: boolean } {
+export function pageOf(
+  keys: Iterable<KeyValue>,
+  limit = Number.POSITIVE_INFINITY,
+): { readonly items: readonly KeyValue[]; readonly more: boolean } {
   const items: KeyValue[] = []
   let bytes = 0
   for (const item of keys) {
-    if (bytes >= pageBytes) return { items, more: true }
+    if (bytes >= pageBytes || items.length >= limit) return { items, more: true }
     items.push(item)
     // Add a fixed overhead, because an empty value uses space too.
     bytes += item.key.length + item.value.length + 32

@@ -145,6 +145,9 @@ export class LeaseKeeper implements Keeper {
       if (claim === undefined) this.#yielding.delete(key)
       else if (claim.kind !== 'lock') this.#spreadSoon(namespaceOf(claim))
       this.#send(key)
+    } else if (this.#leases.duty(key)?.requestedMs !== undefined) {
+      const [holder] = this.#leases.queue(key)
+      if (holder !== undefined) this.#send(ticketKey(holder))
     }
   }
 
@@ -250,7 +253,13 @@ export function grantOf(leases: LeaseView, key: string): Grant | null {
   if (duty === undefined) return grant
   const repeatMs = timeToRepeat(duty)
   const settledMs = settledUntil(duty, claim.sinceMs)
-  return { ...grant, sinceMs: duty.sinceMs, settledMs, ...(repeatMs !== undefined && { repeatMs }) }
+  return {
+    ...grant,
+    sinceMs: duty.sinceMs,
+    settledMs,
+    ...(repeatMs !== undefined && { repeatMs }),
+    ...(duty.requestedMs !== undefined && { isRequested: true }),
+  }
 }
 
 function replaceFeed(tracked: Tracked, feed: Feed | undefined): void {

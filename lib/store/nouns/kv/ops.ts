@@ -63,6 +63,13 @@ export const kvOps = {
       draft.result = sum
     },
   ),
+  /** Replaces the time to live. The result is 1, or 0 if the key is absent or its time has come. */
+  'kv.touch': operationInNamespace({ level: 5, isAnonymous: true, fields: { key: string, ttlMs: natural } }, (draft, op) => {
+    const found = draft.tables.key(op.key, op.namespace)
+    const isLive = found !== undefined && !isExpired(found, draft)
+    if (isLive) limitKey(draft, op)
+    draft.result = Number(isLive)
+  }),
   /** Deletes at most `count` keys whose time has come, earliest first. */
   'kv.expire': operation({ level: 3, isAnonymous: true, fields: { count: natural } }, (draft, { count }) => {
     let left = count

@@ -2,7 +2,7 @@
 
 import { assert } from '../../../base/assert.js'
 import { SkeinError } from '../../../base/errors.js'
-import { type Claim, type DutyRecord, keyIn, nameKey, type Run } from '../../../model/lease.js'
+import { type Claim, type DutyRecord, keyIn, nameKey, type Run, ticketKey } from '../../../model/lease.js'
 import { defaultNamespace, inNamespace } from '../../../model/namespace.js'
 import { mayStart, withSpan } from '../../../model/schedule-history.js'
 import { natural, number, oneOf, optional, string } from '../../../wire/decode.js'
@@ -28,6 +28,21 @@ export const runOps = {
       write(draft, withRun({ ...duty, started }, { ...newRun(draft, claim, wallMs), forMs }))
     },
   ),
+  'run.request': operationInNamespace({ level: 5, fields: { wallMs: number, name: string } }, (draft, op) => {
+    const [holder] = draft.tables.leases.queue(nameKey(op))
+    if (holder?.kind !== 'schedule') {
+      const words = `schedule ${op.name}: no process offers a schedule with this name; see skein duty ls`
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'schedule', ref: op.name })
+    }
+    write(draft, { requestedMs: Math.floor(op.wallMs), ...dutyOf(draft, holder) })
+  }),
+  /** Starts the requested run. `started` stays, so that a scheduled time in the same millisecond still runs. */
+  'run.take': operationInNamespace({ level: 5, fields: { wallMs: number, ticket: string } }, (draft, { wallMs, ...op }) => {
+    const claim = draft.tables.leases.claim(ticketKey(op))
+    if (claim?.kind !== 'schedule' || claim.fence === undefined) return
+    const { requestedMs, ...duty } = dutyOf(draft, claim)
+    if (requestedMs !== undefined) write(draft, withRun(duty, { ...newRun(draft, claim, wallMs), forMs: requestedMs }))
+  }),
   'run.end': operationInNamespace(
     { level: 3, fields: { wallMs: number, ticket: string, fence: natural, error: optional(string) } },
     (draft, { ticket, fence, error, wallMs, namespace }) => {
