@@ -40,7 +40,7 @@ export function presentTask(task: Task, shown: ShownService | undefined, address
       State: task.observed,
       Message: messages[task.observed] ?? (task.why || task.observed),
       Err: errorOf(task),
-      ContainerStatus: stateOf(task) && { ContainerID: containerIdOf(task), PID: 0, ExitCode: task.exitCode ?? 0 },
+      ContainerStatus: containerStatusOf(task),
       PortStatus: hostPorts.length === 0 ? {} : { Ports: hostPorts.map(showPort) },
     },
     DesiredState: desiredStateOf(task, shown),
@@ -76,6 +76,13 @@ const messages: Partial<Readonly<Record<TaskState, string>>> = {
   shutdown: 'shutdown',
   failed: 'started',
   rejected: 'preparing',
+}
+
+/** Ansible reads the status of every task that has ended, also of one that never had a container. */
+function containerStatusOf(task: Task) {
+  const hasContainer = stateOf(task) !== undefined
+  if (!hasContainer && !isTerminal(task.observed)) return undefined
+  return { ContainerID: hasContainer ? containerIdOf(task) : '', PID: 0, ExitCode: task.exitCode ?? 0 }
 }
 
 function errorOf({ observed, why, exitCode }: Task): string | undefined {

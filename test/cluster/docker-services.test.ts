@@ -64,6 +64,10 @@ t.test('a service refers to its networks, secrets and configs by id, and a secon
   t.notOk((await inspect('web')).Spec.UpdateConfig)
   t.hasStrict((await inspect('web?insertDefaults=true')).Spec, { UpdateConfig: { Parallelism: 1, FailureAction: 'pause' } })
 
+  const { spec } = await peer.services.update('web', (was) => ({ ...was, task: { ...was.task, env: { A: 'hush hush' } } }))
+  t.ok(spec.note)
+  t.hasStrict((await inspect('web')).Spec.TaskTemplate.ContainerSpec, { Env: ['A=hush hush'], ...uses })
+
   const viewer = await connect((await peer.access.create({ name: 'eye', role: 'viewer' })).key)
   t.teardown(() => viewer.stop())
   const restricted = await startApi(t, viewer)
