@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.js'
+import { withoutUndefined } from '../base/filled.js'
 import type { Call, WaitingCall } from '../contract/call.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
 import type { ControlCaller, Params, Result, Verb } from '../contract/control.js'
@@ -80,9 +81,9 @@ export const followOptions = ['signal', 'timeoutMs', 'monitorMs']
 /** Read-only fields of returned objects. They are ignored on input, so an existing object can serve as a template. */
 export const shownKeys = ['id', 'version', 'createdAt', 'updatedAt', 'stale', 'sizeBytes']
 
-export function filterOf<T extends object>(call: string, filter: T): T {
+export function filterOf<T extends object>(call: string, filter: T) {
   refuseUnknown(call, filter, ['name', 'labels'])
-  return filter
+  return withoutUndefined({ ...filter })
 }
 
 function logRequest(which: Pick<LogRequest, 'service' | 'task'>, o: ServiceLogOptions = {}): LogRequest {

@@ -35,10 +35,10 @@ import { NamespaceApis } from './namespace-apis.js'
 export async function connect(
   url: string,
   o: {
-    readonly signal?: AbortSignal
-    readonly discover?: boolean
-    readonly logger?: Logger
-    readonly reread?: () => Promise<string>
+    readonly signal?: AbortSignal | undefined
+    readonly discover?: boolean | undefined
+    readonly logger?: Logger | undefined
+    readonly reread?: (() => Promise<string>) | undefined
   } = {},
 ): Promise<Client> {
   refuseUnknown('connect', o, ['signal', 'discover', 'logger', 'reread'], sharedOptions)

@@ -1,6 +1,7 @@
 /** The public `problems` and `webhook`. */
 
 import { isOneOf, messageOf } from '../base/errors.js'
+import { withoutUndefined } from '../base/filled.js'
 import { invalidOption } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { Problem } from '../contract/problems.js'
@@ -16,7 +17,7 @@ export function problemsOver({ call, clock, caller }: Calls): Pick<Cluster, 'pro
       async set(spec, o) {
         if (typeof spec !== 'object' || spec === null)
           throw invalidOption('url', 'webhook.set: expected { url, secret? }', undefined)
-        return await call('webhook.set', spec, o)
+        return await call('webhook.set', withoutUndefined({ ...spec }), o)
       },
       get: async (o) => (await call('webhook.get', {}, o)) ?? undefined,
       test: async (o) => void (await call('webhook.test', {}, o)),

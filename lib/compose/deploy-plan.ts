@@ -33,9 +33,9 @@ export function deployPlan<Current extends { readonly name: string; readonly spe
     readonly name: string
     readonly services: readonly ServiceSpec[]
     /** Services in the file whose profiles are not active. They are left unchanged. */
-    readonly leftOut?: readonly string[]
+    readonly leftOut?: readonly string[] | undefined
   },
-  { prune = false }: { readonly prune?: boolean } = {},
+  { prune = false }: { readonly prune?: boolean | undefined } = {},
 ): DeployPlan<Current> {
   const create: ServiceSpec[] = []
   const update: { current: Current; spec: ServiceSpec }[] = []

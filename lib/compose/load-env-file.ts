@@ -12,7 +12,7 @@ import { readAtMost } from './read-at-most.js'
  */
 export async function loadEnvFile(
   file: string,
-  { env, read = readAtMost }: { readonly env: Environment; readonly read?: ReadFile },
+  { env, read = readAtMost }: { readonly env: Environment; readonly read?: ReadFile | undefined },
 ): Promise<{ readonly vars: Readonly<Record<string, string>>; readonly warnings: readonly EnvNote[] }> {
   const refuse = (why: string, cause?: unknown): SkeinError =>
     new SkeinError('ERR_SKEIN_INVALID_OPTION', `--env-file ${file}: ${why}`, { option: 'env-file', got: file }, { cause })

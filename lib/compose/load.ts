@@ -12,11 +12,11 @@ export interface LoadStackOptions {
   /** The stack's name: services become `STACK_name`. Letters, digits, `-` and `_`, at most 63. Default: as in Compose. */
   readonly stack?: string | undefined
   /** Variables for `${NAME}`; they win over the `.env` in the stack's directory. Default none. */
-  readonly env?: Environment
+  readonly env?: Environment | undefined
   /** The absolute base for relative file names, and for paths in a stack read from a pipe. Default: `process.cwd()`. */
-  readonly cwd?: string
+  readonly cwd?: string | undefined
   /** How files are read; default: from the disk, a pipe until it ends. The name `-` is standard input. */
-  readonly read?: ReadFile
+  readonly read?: ReadFile | undefined
   /** Called only if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
   readonly nodes?: ListNodes | undefined
 }

@@ -35,7 +35,7 @@ export interface Tokens {
 
 export interface Authority {
   /** Lists the root certificates, the state of a rotation, and the certificates of routes. */
-  show(o?: Call & { readonly certificates?: boolean }): Promise<CertificateAuthority>
+  show(o?: Call & { readonly certificates?: boolean | undefined }): Promise<CertificateAuthority>
   /**
    * Creates a new root certificate. Nodes renew automatically, and the old root is retired once all live nodes have renewed. The
    * manager join string (or founding token) and all operator clients, including this client, lose access at once. Get the new

@@ -9,9 +9,9 @@ export interface BackupOptions {
   /** Must not be empty. The backup cannot be restored without this passphrase. */
   readonly passphrase: string
   /** Also holds the images of the built-in registry. The files of services are always held. Default false. */
-  readonly images?: boolean
+  readonly images?: boolean | undefined
   /** Stops the backup with ERR_SKEIN_ABORTED. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 const bytesOf = (length: number) => v.pipe(bytes, v.length(length, `expected ${length} bytes`))

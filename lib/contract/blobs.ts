@@ -9,14 +9,14 @@ import { bytes, count, nothing, shortText } from './schemas.js'
 
 export interface TransferOptions {
   /** Stops the transfer. A repeat goes on where it stopped. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** Is called as bytes arrive in the cluster. The sizes leave out what the cluster has already. */
-  readonly onProgress?: (doneBytes: number, sizeBytes: number) => void
+  readonly onProgress?: ((doneBytes: number, sizeBytes: number) => void) | undefined
 }
 
 export interface PutBlobOptions extends TransferOptions {
   /** Names the bytes in errors, such as `./site`. Default: the path or the digest. */
-  readonly what?: string
+  readonly what?: string | undefined
 }
 
 export interface SentBlob {

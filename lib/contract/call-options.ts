@@ -32,7 +32,7 @@ export function headOf(call: string, o: Call | undefined, own: readonly string[]
   return { requestId, deadlineMs, ...signalOf(o) }
 }
 
-export function signalOf(o: Call | undefined): Pick<Call, 'signal'> {
+export function signalOf(o: Call | undefined): Pick<CallHead, 'signal'> {
   return o?.signal === undefined ? {} : { signal: o.signal }
 }
 

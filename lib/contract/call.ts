@@ -12,11 +12,11 @@ export const requestIdCharsMax = 128
  */
 export interface Call {
   /** Ends the call with ERR_SKEIN_ABORTED. A write that was sent may still be applied. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** Milliseconds from now that the call may take, at most an hour. Default 10,000. */
-  readonly deadlineMs?: number
+  readonly deadlineMs?: number | undefined
   /** Makes a write safe to repeat: the same id gives the first outcome. At most 128 characters. Default: a new id. */
-  readonly requestId?: string
+  readonly requestId?: string | undefined
 }
 
 /**
@@ -33,7 +33,7 @@ export interface WaitingCall extends Call {
    * Returns when the change is done, not when it is recorded. Default false.
    * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED past the deadline
    */
-  readonly wait?: boolean
+  readonly wait?: boolean | undefined
 }
 
 /** The caller, and the namespace of the call. */

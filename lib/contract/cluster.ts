@@ -46,7 +46,7 @@ export interface Cluster extends Topics, Coordination {
   /** Runs a task once. */
   readonly jobs: Jobs
   /** Checks each step from a URL to a task. `address` replaces the look-up of the URL's host. */
-  why(url: string, o?: Call & { readonly address?: string }): Promise<UrlWhy>
+  why(url: string, o?: Call & { readonly address?: string | undefined }): Promise<UrlWhy>
   /** The certificates of HTTP routes. */
   readonly certificates: Certificates
   /** Lists the nodes, and changes their availability, labels and roles. */

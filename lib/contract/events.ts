@@ -21,11 +21,11 @@ export interface ClusterEvent extends EventFacts {
 
 export interface EventOptions {
   /** Default: all events that are kept. */
-  readonly since?: Date
+  readonly since?: Date | undefined
   /** Continues with new events, across leader changes, until `signal` aborts or the peer or client stops. */
-  readonly follow?: boolean
+  readonly follow?: boolean | undefined
   /** Ends the stream. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** @internal */

@@ -19,11 +19,11 @@ export interface BuildSpec extends BuildSettings {
 
 export interface BuildOptions {
   /** Stops the build. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** Receives each line that the builder prints. */
-  readonly onOutput?: (line: string) => void
+  readonly onOutput?: ((line: string) => void) | undefined
   /** Is called while the cluster takes in an image that goes to no outside registry. */
-  readonly onProgress?: (doneBytes: number, sizeBytes: number) => void
+  readonly onProgress?: ((doneBytes: number, sizeBytes: number) => void) | undefined
 }
 
 export interface BuiltImage {
@@ -46,7 +46,7 @@ export interface Images {
    * an image's own VOLUME whose data would not follow the task.
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (the service exists, and the new tag cannot be resolved)
    */
-  pin(spec: ServiceSpec, o?: Call & { readonly onWarning?: (words: string) => void }): Promise<ServiceSpec>
+  pin(spec: ServiceSpec, o?: Call & { readonly onWarning?: ((words: string) => void) | undefined }): Promise<ServiceSpec>
   /**
    * Builds with the engine of the node that is asked, and pushes to the registry that `image` names, or else to the built-in one.
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (no engine, or the build or the push failed), ERR_SKEIN_ABORTED
@@ -64,12 +64,12 @@ export interface Images {
    * Removes a name from the built-in registry. The layers stay while a version of a service needs them.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (a service runs the image, and `force` is not set)
    */
-  remove(image: string, o?: Call & { readonly force?: boolean }): Promise<void>
+  remove(image: string, o?: Call & { readonly force?: boolean | undefined }): Promise<void>
 }
 
 export interface LoginSpec {
   /** Host and port. Default `docker.io`. */
-  readonly registry?: string
+  readonly registry?: string | undefined
   /** The account at the registry. */
   readonly username: string
   /** The account's password or access token. It is stored encrypted. */

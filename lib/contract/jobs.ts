@@ -4,7 +4,7 @@ import type { Call } from './call.js'
 import type { LogLine } from './logs.js'
 
 /** A service spec whose name is optional. By default the job is one task that is not retried. */
-export type JobSpec = Omit<ServiceSpec, 'name'> & { readonly name?: string }
+export type JobSpec = Omit<ServiceSpec, 'name'> & { readonly name?: string | undefined }
 
 export interface JobRunOptions extends Call {
   /** The task's `SKEIN_PAYLOAD`: text as it is, other data as JSON. At most 64 KiB. */

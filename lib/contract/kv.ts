@@ -138,7 +138,7 @@ export interface KV {
    * Removes a key. Without `ifVersion`, a key that does not exist is no error.
    * @throws ERR_SKEIN_VERSION_CONFLICT if `ifVersion` does not match, including when the key no longer exists
    */
-  delete(key: string, o?: Call & { readonly ifVersion?: Version }): Promise<void>
+  delete(key: string, o?: Call & { readonly ifVersion?: Version | undefined }): Promise<void>
   /**
    * Lists entries in key order. More than 1 MiB takes several reads, so the result is not a snapshot. Each value is at least as
    * new as the call. `deadlineMs` applies to each read.
@@ -153,7 +153,10 @@ export interface KV {
    *   if (change.type === 'set') console.log(change.key, Buffer.from(change.value).toString())
    * }
    */
-  watch(prefix: string, o?: { readonly since?: Version; readonly signal?: AbortSignal }): AsyncIterable<KeyChange>
+  watch(
+    prefix: string,
+    o?: { readonly since?: Version | undefined; readonly signal?: AbortSignal | undefined },
+  ): AsyncIterable<KeyChange>
   /**
    * Calls `listener` when this process has lost its ephemeral keys, after a pause or without a leader. A stop does not count.
    * @example peer.kv.onLost(() => peer.kv.put(`present/${peer.id}`, '', { ephemeral: true }))

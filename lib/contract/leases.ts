@@ -24,21 +24,21 @@ export interface ScheduledTurn extends Turn {
 
 export interface LeaseOptions {
   /** How long the cluster waits for a silent holder. The lease renews itself. Default 10,000, and 5,000 for `onLeader`. */
-  readonly leaseMs?: number
+  readonly leaseMs?: number | undefined
 }
 
 export interface LockOptions extends Call, LeaseOptions {
   /** How long to wait for other holders. 0 tries once. Default: no limit. */
-  readonly waitMs?: number
+  readonly waitMs?: number | undefined
 }
 
 export interface CronOptions extends LeaseOptions {
   /** An IANA name such as `Europe/Rome`. Default: UTC. */
-  readonly timezone?: string
+  readonly timezone?: string | undefined
   /** `run-once` repeats a lost run, and makes up for the latest time that no peer started. Default `skip`. */
-  readonly missed?: 'skip' | 'run-once'
+  readonly missed?: 'skip' | 'run-once' | undefined
   /** After this time a run's signal aborts with ERR_SKEIN_TIMEOUT, and the run counts as failed. Default: no limit. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 export interface Lock extends AsyncDisposable {

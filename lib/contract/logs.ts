@@ -33,11 +33,11 @@ export interface LogLine {
 /** With `grep` or `until`, the call is a search: it yields the newest 10,000 matches, and `tail` counts over all tasks together. */
 export interface LogSearchOptions extends LogOptions {
   /** Only lines that contain this text, of at most 256 characters. It is no regular expression. Needs cluster level 5. */
-  readonly grep?: string
+  readonly grep?: string | undefined
   /** `grep` matches upper and lower case alike. Default false. */
-  readonly ignoreCase?: boolean
+  readonly ignoreCase?: boolean | undefined
   /** Leaves out newer lines. It does not go with `follow`. Needs cluster level 5. */
-  readonly until?: Date
+  readonly until?: Date | undefined
 }
 
 /** @internal */

@@ -14,7 +14,7 @@ export interface Codec<C> {
    * No copy then replays commands that another version has applied. Any other value, such as the '1.2.3' of a library's
    * object, is ignored with a warning.
    */
-  readonly version?: number | string
+  readonly version?: number | string | undefined
   /** Turns a command into bytes. */
   encode(command: C): Uint8Array
   /** `version` is that of the codec that encoded the command, if it had one. It is never above this codec's. */
@@ -46,7 +46,7 @@ export interface ReadOptions extends Call {
    * `linearizable` (default) sees every command acknowledged before the call. `lease` currently does the same.
    * `stale` asks no other manager, so it works without a quorum and may miss commands.
    */
-  readonly consistency?: 'linearizable' | 'lease' | 'stale'
+  readonly consistency?: 'linearizable' | 'lease' | 'stale' | undefined
 }
 
 /** The handle of one state machine. It stays valid when its peer changes role. */

@@ -28,31 +28,31 @@ export interface NamespaceSpec extends SettingsChange {
   /** 1 to 40 small letters, digits and `-`. */
   readonly name: string
   /** Your own notes, by which lists can be filtered. */
-  readonly labels?: Readonly<Record<string, string>>
+  readonly labels?: Readonly<Record<string, string>> | undefined
 }
 
 /** A list replaces the namespace's list. */
 export interface NamespaceChange extends SettingsChange {
   /** Refuses the change unless the namespace still has this version. */
-  readonly version?: number
+  readonly version?: number | undefined
   /** Added to the labels. Null removes a label. */
-  readonly labels?: Readonly<Record<string, string | null>>
+  readonly labels?: Readonly<Record<string, string | null>> | undefined
 }
 
 /** What a caller means to write. */
 export interface CheckedChange {
   /** The services to create or replace. */
-  readonly services?: readonly ServiceSpec[]
+  readonly services?: readonly ServiceSpec[] | undefined
   /** The names of the services to remove. Quotas judge the state after the whole change. */
-  readonly removed?: readonly string[]
+  readonly removed?: readonly string[] | undefined
   /** The networks to create. */
-  readonly networks?: readonly NetworkSpec[]
+  readonly networks?: readonly NetworkSpec[] | undefined
   /** The images to build. */
-  readonly builds?: readonly BuildSettings[]
+  readonly builds?: readonly BuildSettings[] | undefined
   /** The secrets to create. */
-  readonly secrets?: readonly SizedPayload[]
+  readonly secrets?: readonly SizedPayload[] | undefined
   /** The configs to create. */
-  readonly configs?: readonly SizedPayload[]
+  readonly configs?: readonly SizedPayload[] | undefined
 }
 
 export interface SizedPayload {

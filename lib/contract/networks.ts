@@ -25,11 +25,11 @@ export interface NetworkSpec {
   /** Unique among the cluster's networks. */
   readonly name: string
   /** Applies to containers only. */
-  readonly engine?: EngineNetwork
+  readonly engine?: EngineNetwork | undefined
   /** Your own notes, by which lists can be filtered. */
-  readonly labels?: Readonly<Record<string, string>>
+  readonly labels?: Readonly<Record<string, string>> | undefined
   /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. It needs cluster level 5. */
-  readonly note?: string
+  readonly note?: string | undefined
 }
 
 export interface Networks {
@@ -94,9 +94,9 @@ export interface EndpointChange {
 
 export interface EndpointFilter {
   /** Name or id of a service. */
-  readonly service?: string
+  readonly service?: string | undefined
   /** Name of a network. */
-  readonly network?: string
+  readonly network?: string | undefined
 }
 
 /**
@@ -110,7 +110,7 @@ export interface Endpoints {
    * Yields the current endpoints, then the changes since the previous read, however slow the reader is. Ends when the signal
    * aborts or the peer stops.
    */
-  watch(filter?: EndpointFilter & { readonly signal?: AbortSignal }): AsyncIterable<readonly EndpointChange[]>
+  watch(filter?: EndpointFilter & { readonly signal?: AbortSignal | undefined }): AsyncIterable<readonly EndpointChange[]>
   /** One eligible endpoint, a different one in turn. Undefined if there is none. @param service `shop_web`, `web.shop` or an id. */
   pick(service: string): Endpoint | undefined
   /**
@@ -131,7 +131,7 @@ export type FetchDispatcher = RequestInit extends { dispatcher?: infer Dispatche
 /** @internal */
 export const networkVerbs = {
   'networks.create': verb({
-    params: v.strictObject({ name: v.string(), labels, engine: v.optional(v.unknown()), note: v.exactOptional(v.string()) }),
+    params: v.strictObject({ name: v.string(), labels, engine: v.optional(v.unknown()), note: v.optional(v.string()) }),
     result: returns<Network>(),
     effect: 'write',
     access: 'operators',

@@ -78,7 +78,7 @@ export interface Nodes {
    * Tests rights, firewall and name resolution on each ready node with an engine, or on `node` only. Each starts two containers
    * for a few seconds. The default deadline is one minute.
    */
-  checkHosts(o?: Call & { readonly node?: string }): Promise<readonly HostReport[]>
+  checkHosts(o?: Call & { readonly node?: string | undefined }): Promise<readonly HostReport[]>
   /**
    * Moves the node's tasks elsewhere and assigns it no new tasks. With `wait`, returns once its processes have ended.
    * @example
@@ -121,19 +121,19 @@ export interface Nodes {
    * @throws ERR_SKEIN_PRECONDITION if the node is up and `force` is not set, if quorum would be lost, or if a manager did not
    * leave Raft in time. In the last case the demotion continues, and the removal must be repeated.
    */
-  remove(ref: string, o?: Call & { readonly force?: boolean }): Promise<void>
+  remove(ref: string, o?: Call & { readonly force?: boolean | undefined }): Promise<void>
 }
 
 export interface DrainCall extends WaitingCall {
   /** First moves the node's bound data to other nodes, and waits for that without a deadline. If a move fails, nothing is drained. */
-  readonly moveVolumes?: boolean
+  readonly moveVolumes?: boolean | undefined
   /** Called whenever one of those moves has changed. */
-  readonly onProgress?: (transfer: VolumeTransfer) => void
+  readonly onProgress?: ((transfer: VolumeTransfer) => void) | undefined
   /**
    * Milliseconds after which the tasks that are left are stopped, and named in `Node.drain.stopped`. Default 60,000.
    * With neither `wait` nor `timeoutMs`, a task that no other node can take is stopped at once.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 /** What keeps containers from working on one node. */

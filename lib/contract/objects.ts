@@ -30,7 +30,7 @@ export interface List<T> {
 
 export interface Filter {
   /** Only objects whose name begins with this text. */
-  readonly name?: string
+  readonly name?: string | undefined
   /** Only objects that have all of these labels. */
-  readonly labels?: Readonly<Record<string, string>>
+  readonly labels?: Readonly<Record<string, string>> | undefined
 }

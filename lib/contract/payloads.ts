@@ -23,9 +23,9 @@ export interface PayloadSpec {
   /** 1 byte to 500 KiB (a secret) or 1,000 KiB (a config); a text is taken as UTF-8. */
   readonly data: Uint8Array | string
   /** Your own notes, by which lists can be filtered. */
-  readonly labels?: Readonly<Record<string, string>>
+  readonly labels?: Readonly<Record<string, string>> | undefined
   /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. It needs cluster level 5. */
-  readonly note?: string
+  readonly note?: string | undefined
 }
 
 export type SecretSpec = PayloadSpec
@@ -98,7 +98,7 @@ export interface Configs {
   remove(ref: string, o?: Call): Promise<void>
 }
 
-const newPayload = v.strictObject({ name: v.string(), data: bytes, labels, note: v.exactOptional(v.string()) })
+const newPayload = v.strictObject({ name: v.string(), data: bytes, labels, note: v.optional(v.string()) })
 
 /** @internal */
 export const payloadVerbs = {

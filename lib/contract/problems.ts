@@ -65,7 +65,7 @@ export interface WebhookSpec {
   /** An `http:` or `https:` URL. A user and password in it are sent as basic authentication. */
   readonly url: string
   /** With a secret, the header `x-skein-signature` holds `sha256=` and the HMAC of the body, in hex. */
-  readonly secret?: string
+  readonly secret?: string | undefined
 }
 
 export interface Webhook {

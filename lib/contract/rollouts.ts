@@ -42,9 +42,9 @@ export interface ServiceRollouts {
    * @throws ERR_SKEIN_PRECONDITION without an earlier version, or without `to` straight after an automatic rollback;
    * ERR_SKEIN_INVALID_OPTION if `to` is not kept
    */
-  rollback(ref: string, o?: WaitingCall & { readonly to?: number }): Promise<Service>
+  rollback(ref: string, o?: WaitingCall & { readonly to?: number | undefined }): Promise<Service>
   /** The current version and the kept versions, newest first. `changes` adds their differences, without secret values. */
-  versions(ref: string, o?: Call & { readonly changes?: boolean }): Promise<readonly ServiceVersion[]>
+  versions(ref: string, o?: Call & { readonly changes?: boolean | undefined }): Promise<readonly ServiceVersion[]>
   /** Replaces no further slot. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
   pauseRollout(ref: string, o?: Call): Promise<Service>
   /** Continues a paused rollout, and tries its failed slots again. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
@@ -65,7 +65,10 @@ export interface ServiceRollouts {
    * Plans several changes, each on the result of the earlier ones. Missing secrets, configs and networks are assumed.
    * A namespace's quotas judge the end state, without the services that `removed` names.
    */
-  planAll(specs: readonly ServiceSpec[], o?: Call & { readonly removed?: readonly string[] }): Promise<readonly ServicePlan[]>
+  planAll(
+    specs: readonly ServiceSpec[],
+    o?: Call & { readonly removed?: readonly string[] | undefined },
+  ): Promise<readonly ServicePlan[]>
   /**
    * Moves the fewest running tasks that spread the service evenly again, replacements first. Resolves with the planned moves,
    * with `wait: true` once the rebalance has ended. Tasks with data or ports on their nodes stay. It needs cluster level 5.

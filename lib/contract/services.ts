@@ -21,14 +21,14 @@ export interface ReplaceOptions extends WaitingCall {
    * missing; open TCP connections stay where they are. The write must not replace tasks, and the service's last rollout must have
    * ended (ERR_SKEIN_PRECONDITION). It needs cluster level 5.
    */
-  readonly takeFrom?: readonly string[]
+  readonly takeFrom?: readonly string[] | undefined
   /** Writes the spec even if neither a registry nor a node has its new image. Its tasks then fail. Default false. */
-  readonly acceptMissingImage?: boolean
+  readonly acceptMissingImage?: boolean | undefined
 }
 
 export interface ServiceLogOptions extends LogSearchOptions {
   /** Yields one line of JSON for each request by route, instead of the tasks' output. It needs cluster level 5. Default false. */
-  readonly access?: boolean
+  readonly access?: boolean | undefined
 }
 
 export interface ServiceRunOptions extends Call {
@@ -103,7 +103,7 @@ export interface Services extends ServiceRollouts {
   /** Replaces every task as in a rolling update. Also restarts slots that had finished or used up their attempts. */
   restart(ref: string, o?: WaitingCall): Promise<Service>
   /** Keeps new requests and connections waiting at every node's proxy for `forMs`: at most 30,000, the default. */
-  hold(ref: string, o?: Call & { readonly forMs?: number }): Promise<Hold>
+  hold(ref: string, o?: Call & { readonly forMs?: number | undefined }): Promise<Hold>
   /** Ends a hold early. */
   release(ref: string, o?: Call): Promise<Hold>
   /**

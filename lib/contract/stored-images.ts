@@ -30,9 +30,9 @@ export interface StoredImage {
 
 export interface PushOptions extends TransferOptions {
   /** The Unix socket of the engine that has the image. Default: the one in DOCKER_HOST, or a usual one. */
-  readonly socket?: string
+  readonly socket?: string | undefined
   /** The image's platform. Naming it allows an image that the nodes can only emulate. */
-  readonly platform?: string
+  readonly platform?: string | undefined
 }
 
 /** @internal */

@@ -73,7 +73,9 @@ export interface Why {
   readonly stale?: boolean
 }
 
-export interface TaskExecOptions extends Partial<Omit<ExecOptions, 'input'>> {
+export interface TaskExecOptions extends Omit<ExecOptions, 'input' | 'signal'> {
+  /** Ends the command. */
+  readonly signal?: AbortSignal | undefined
   /** Standard input, and new sizes of the terminal. Default: no input. */
   readonly input?: AsyncIterable<Uint8Array | string | TerminalSize> | undefined
   /** Called when the task's node has accepted the command, before any output. */
@@ -93,7 +95,7 @@ export interface Tasks {
   /** Looks up by id, id prefix or `service.slot`, which means the slot's newest task. */
   get(ref: string, o?: Call): Promise<Task>
   /** Lists the tasks, including those that have ended and are kept as history. */
-  list(filter?: { readonly service?: string; readonly node?: string }, o?: Call): Promise<List<Task>>
+  list(filter?: { readonly service?: string | undefined; readonly node?: string | undefined }, o?: Call): Promise<List<Task>>
   /** Explains a task's state. For a pending task, it says why no node suits it. */
   why(ref: string, o?: Call): Promise<Why>
   /**

@@ -8,9 +8,9 @@ import { bytes, count, key } from './schemas.js'
 
 export interface SubscribeOptions {
   /** Ends the subscription. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** Called during iteration, at the place where messages may be missing: the leader changed, or the reader was too slow. */
-  readonly onGap?: () => void
+  readonly onGap?: (() => void) | undefined
 }
 
 /** Yields messages until it is disposed, its signal aborts, its loop is left, or the peer stops. Iterate only once. */

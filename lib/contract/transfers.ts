@@ -61,32 +61,32 @@ export interface TransferCall extends Call {
    * Returns when the transfer is done, not when it is recorded. Default false. `deadlineMs` then covers the wait, and has no default.
    * @throws ERR_SKEIN_PRECONDITION (it failed or was cancelled, or a task fails on the new node), ERR_SKEIN_TIMEOUT
    */
-  readonly wait?: boolean
+  readonly wait?: boolean | undefined
   /** Called during the wait, whenever the transfer has changed. */
-  readonly onProgress?: (transfer: VolumeTransfer) => void
+  readonly onProgress?: ((transfer: VolumeTransfer) => void) | undefined
 }
 
 export interface RestoreCall extends TransferCall {
   /** The node that gets the data. Default: the volume's node if it can run the tasks, or else another. */
-  readonly to?: string
+  readonly to?: string | undefined
   /** Replaces data that is intact. */
-  readonly force?: boolean
+  readonly force?: boolean | undefined
 }
 
 export interface ImportCall extends Omit<RestoreCall, 'wait'> {
   /** Accepts symbolic links that lead outside the archive. Nothing is ever written through a link. */
-  readonly outsideLinks?: boolean
+  readonly outsideLinks?: boolean | undefined
   /** Called with the bytes of the archive that have been read. */
-  readonly onBytes?: (doneBytes: number) => void
+  readonly onBytes?: ((doneBytes: number) => void) | undefined
 }
 
 export interface ExportCall extends Pick<TransferCall, 'signal' | 'onProgress'> {
   /** Exports the copy with this id, or the `newest`, and leaves the tasks alone. */
-  readonly copy?: string
+  readonly copy?: string | undefined
   /** Reads the files while tasks write them. This needs no room for a copy, but may tear a database. */
-  readonly live?: boolean
+  readonly live?: boolean | undefined
   /** Called with the bytes that have been read, and the size of the data. */
-  readonly onBytes?: (doneBytes: number, totalBytes: number) => void
+  readonly onBytes?: ((doneBytes: number, totalBytes: number) => void) | undefined
 }
 
 export interface VolumeTransfers {
@@ -102,7 +102,7 @@ export interface VolumeTransfers {
   /** Lists the transfers under way, and the last of each volume. */
   transfers(o?: Call): Promise<List<VolumeTransfer>>
   /** Takes a copy now, as a service's `backup` does. */
-  copy(name: string, o?: TransferCall & { readonly to?: string }): Promise<VolumeTransfer>
+  copy(name: string, o?: TransferCall & { readonly to?: string | undefined }): Promise<VolumeTransfer>
   /** Lists the spare copies, newest first. */
   copies(o?: Call): Promise<List<SpareCopy>>
   /** Deletes a spare copy, as soon as its node answers. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (it is being restored) */
@@ -111,7 +111,7 @@ export interface VolumeTransfers {
    * Starts the tasks on the newest copy, or on the one with the id `copy`.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_ALREADY_EXISTS (the data is intact, and `force` is not set), ERR_SKEIN_PRECONDITION
    */
-  restore(name: string, o?: RestoreCall & { readonly copy?: string }): Promise<VolumeTransfer>
+  restore(name: string, o?: RestoreCall & { readonly copy?: string | undefined }): Promise<VolumeTransfer>
   /** Yields a tar archive of one state of the data. While tasks write it, a copy is taken first. */
   export(name: string, o?: ExportCall): AsyncIterable<Uint8Array>
   /** Writes that archive to a file, and resolves with its size. A repeated call goes on with `FILE.part`. */

@@ -126,13 +126,16 @@ export interface Usage {
    */
   get(o?: Call): Promise<ClusterUsage>
   /** What each starting or running task uses now. The call asks the nodes, and waits up to 2 s for them. */
-  tasks(filter?: { readonly service?: string; readonly node?: string }, o?: Call): Promise<TaskUsageList>
+  tasks(filter?: { readonly service?: string | undefined; readonly node?: string | undefined }, o?: Call): Promise<TaskUsageList>
   /**
    * The last hour of one service, stack or node, or without any of them of the whole namespace. Where services are summed,
    * `latencyP95Ms` is the highest among them.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN (a node, with a key of one namespace)
    */
-  history(of?: { readonly service?: string; readonly stack?: string; readonly node?: string }, o?: Call): Promise<UsageHistory>
+  history(
+    of?: { readonly service?: string | undefined; readonly stack?: string | undefined; readonly node?: string | undefined },
+    o?: Call,
+  ): Promise<UsageHistory>
 }
 
 const reading = { effect: 'read', stale: 'marked', access: 'everybody', keyRole: 'viewer', level: 5, isList: true } as const

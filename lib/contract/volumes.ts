@@ -53,7 +53,7 @@ export interface Volumes extends VolumeTransfers {
    * No data is copied or deleted.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the node lacks the volume, or a task runs with it elsewhere)
    */
-  bind(name: string, node: string, o?: Call & { readonly empty?: boolean }): Promise<Volume>
+  bind(name: string, node: string, o?: Call & { readonly empty?: boolean | undefined }): Promise<Volume>
   /**
    * Chooses one node for the volumes that these services mount together. Call it before creating the services one by one.
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (several engines have one of the volumes)
@@ -63,7 +63,7 @@ export interface Volumes extends VolumeTransfers {
    * Deletes a volume with its data. A directory is only forgotten. With `force`, a volume whose node is down or gone is forgotten, even if a service mounts it.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (in use, or its node does not answer)
    */
-  remove(name: string, o?: Call & { readonly force?: boolean }): Promise<void>
+  remove(name: string, o?: Call & { readonly force?: boolean | undefined }): Promise<void>
 }
 
 /** A path, with the name of a service and a slot. */

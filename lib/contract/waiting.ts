@@ -12,9 +12,9 @@ export interface LongCall<Event> extends Call {
    * The time for the whole call, which may be more than an hour. By default each step has 10 s, a rollout is followed to its
    * end, and any other wait ends after a minute without progress.
    */
-  readonly deadlineMs?: number
+  readonly deadlineMs?: number | undefined
   /** Receives each event at once. An error that it throws is logged, and does not stop the call. */
-  readonly onProgress?: (event: Event) => void
+  readonly onProgress?: ((event: Event) => void) | undefined
 }
 
 /** A goal with the name that events and outcomes give it. */
@@ -98,5 +98,5 @@ export interface ServiceWaitOptions extends LongCall<ServiceWaitEvent> {
    * What was done to the services. A `scale` does not wait for a paused rollout, and a `restart` waits for the run of a scheduled
    * job. With `nothing`, the call waits for whatever rollout is under way. Default: `scale` or `deploy`, as the last write shows.
    */
-  readonly after?: 'deploy' | 'scale' | 'restart' | 'nothing'
+  readonly after?: 'deploy' | 'scale' | 'restart' | 'nothing' | undefined
 }

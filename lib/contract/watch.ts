@@ -38,14 +38,14 @@ export type Change =
 
 export interface WatchOptions {
   /** The kinds of object to watch. Default: all. */
-  readonly kinds?: readonly Kind[]
+  readonly kinds?: readonly Kind[] | undefined
   /**
    * Starts after this version, taken from a list or from the last handled event of a watch with the same kinds. No change is
    * skipped or repeated. If that is no longer possible, the watch yields `resync`. Default: start now.
    */
-  readonly since?: Version
+  readonly since?: Version | undefined
   /** Ends the watch. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface Progress {
@@ -91,13 +91,13 @@ export type Goal =
   | {
       readonly type: 'converged'
       readonly service: string
-      readonly specVersion?: number
+      readonly specVersion?: number | undefined
       /** While the rollout is paused, tasks of any version count. A scale waits like this. */
-      readonly acceptsPause?: boolean
+      readonly acceptsPause?: boolean | undefined
       /** For a scheduled job, waits for the run of `specVersion` and fails with it. A restart waits like this. */
-      readonly awaitsRun?: boolean
+      readonly awaitsRun?: boolean | undefined
       /** A short timeout shortens no trial, and new tasks run for all of `update.monitorMs` also outside a rollout. */
-      readonly awaitsProof?: boolean
+      readonly awaitsProof?: boolean | undefined
     }
   /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
   | { readonly type: 'removed'; readonly service: string }
@@ -106,15 +106,15 @@ export type Goal =
 
 export interface FollowOptions {
   /** Ends the wait with ERR_SKEIN_ABORTED. The change goes on. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** The timeout for each goal. Default: none during a rollout; otherwise a minute without progress. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /**
    * How long tasks must have run before a service counts as converged, in milliseconds. Default: the service's
    * `update.monitorMs`; without one, 5,000 or a third of `timeoutMs`, whichever is less. The shorter time
    * applies to a rollout only if the rollout has not ended just before the timeout.
    */
-  readonly monitorMs?: number
+  readonly monitorMs?: number | undefined
 }
 
 /** An update on one goal. Each goal ends with exactly one `reached` or `failed`. */

@@ -135,9 +135,9 @@ export interface ExecOptions {
   /** Aborts when the caller no longer waits for the command. */
   readonly signal: AbortSignal
   /** The command is a health probe, which must not outlive an abort. */
-  readonly isProbe?: boolean
+  readonly isProbe?: boolean | undefined
   /** Receives the output. If it returns a promise, the driver waits for it before reading more. */
-  readonly onOutput?: (stream: 'stdout' | 'stderr', data: Uint8Array) => unknown
+  readonly onOutput?: ((stream: 'stdout' | 'stderr', data: Uint8Array) => unknown) | undefined
   /** Bytes for standard input, and new sizes of the terminal. Default: no input. */
   readonly input?: AsyncIterable<Uint8Array | TerminalSize> | undefined
   /** Runs the command on a terminal of this size. All output then counts as stdout. */
@@ -186,15 +186,15 @@ export interface UnitEnd {
 
 export interface LogOptions {
   /** Keep yielding new lines until the unit ends. Default false. */
-  readonly follow?: boolean
+  readonly follow?: boolean | undefined
   /** The number of most recent lines to return. Default all. */
-  readonly tail?: number
+  readonly tail?: number | undefined
   /** Leaves out older lines. */
-  readonly since?: Date
+  readonly since?: Date | undefined
   /** Default: both. */
-  readonly streams?: readonly ('stdout' | 'stderr')[]
+  readonly streams?: readonly ('stdout' | 'stderr')[] | undefined
   /** Stops the reading. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface UnitLogLine {

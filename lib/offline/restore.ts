@@ -19,7 +19,7 @@ export interface RestoreOptions {
    * The first manager's name. If a node of the old cluster had this name, the manager inherits its labels and availability.
    * Default: the host name with a random suffix.
    */
-  readonly name?: string
+  readonly name?: string | undefined
 }
 
 export interface RestoredCluster {

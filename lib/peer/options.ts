@@ -23,7 +23,7 @@ import { nowhere } from './address/listen.js'
 
 export interface PeerOptions {
   /** The directory for votes, log and keys. If omitted, state is kept in memory (tests, disposable workers). */
-  readonly dir?: string
+  readonly dir?: string | undefined
   /**
    * `skein://TOKEN@host:port[,host:port]`, or a function that returns it. If omitted, the peer restarts from `dir` or founds a
    * cluster.
@@ -33,80 +33,80 @@ export interface PeerOptions {
    * The number of processes, 1 to 15, that found the cluster together. They may start in any order, and wait until all have met.
    * Needs `join` with a founding token (`skein token new`). If the cluster exists, or with any other token, the peer joins.
    */
-  readonly expect?: number
+  readonly expect?: number | undefined
   /**
    * host:port to listen on; port 0 takes a free one. Default 127.0.0.1:0; a peer that comes back takes its last port if it can.
    * With `expect`, a join string that names this machine and others supplies the default.
    * `none`: a worker that opens no port and only dials out, behind address translation or a firewall.
    */
-  readonly listen?: string
+  readonly listen?: string | undefined
   /**
    * host:port at which others reach this peer; port 0 means the listening port. Default: the listening address. For a wildcard,
    * the peer picks an address of this machine and follows it when it changes.
    */
-  readonly advertise?: string
+  readonly advertise?: string | undefined
   /** Set to false to open no UDP port. Dead hosts are then detected a little later. Default true. */
-  readonly datagrams?: boolean
+  readonly datagrams?: boolean | undefined
   /** The IP address on which this node opens the published ports that name no address. Default: all addresses. */
-  readonly publishAddress?: string
+  readonly publishAddress?: string | undefined
   /** Where this node serves HTTP routes, while there are any. 0: nowhere. Default 80. */
-  readonly httpPort?: number
+  readonly httpPort?: number | undefined
   /** The same for HTTPS. Default 443. */
-  readonly httpsPort?: number
+  readonly httpsPort?: number | undefined
   /** Addresses and CIDR ranges of balancers whose forwarded headers and PROXY protocol this node believes. Default: none. */
-  readonly trustedProxies?: readonly string[]
+  readonly trustedProxies?: readonly string[] | undefined
   /** The authority for routes with `tls: 'acme'`. Give it to every manager. */
-  readonly acme?: AcmeOptions
+  readonly acme?: AcmeOptions | undefined
   /** Passes the traffic of services to other nodes without encryption, if they have this option too. Default false. */
-  readonly trustedNetwork?: boolean
+  readonly trustedNetwork?: boolean | undefined
   /**
    * Encrypts the keys in `dir`, which protect a manager's log and tables; see `skein lock`. If omitted, anyone who can read the
    * directory can read the keys.
    */
   readonly passphrase?: string | (() => Promise<string>) | undefined
   /** Unique in the cluster, from 1 to 63 of [a-zA-Z0-9._-]. Default: the host's name with a random ending. */
-  readonly name?: string
+  readonly name?: string | undefined
   /** At most 4 KiB in total when joining. An operator may add more later. */
-  readonly labels?: Readonly<Record<string, string>>
+  readonly labels?: Readonly<Record<string, string>> | undefined
   /**
    * Whole resources that tasks can reserve here, by kind: their ids, or a count n for the ids 0 to n - 1. For example
    * `{ gpu: 2 }`. Give it at every start. See docs/guides/placement.md.
    */
-  readonly genericResources?: Readonly<Record<string, number | readonly string[]>>
+  readonly genericResources?: Readonly<Record<string, number | readonly string[]>> | undefined
   /** Applies only at the first join; operators change it later. Managers run tasks too unless drained. Default 'active'. */
-  readonly availability?: Availability
+  readonly availability?: Availability | undefined
   /**
    * The number of voting managers, 1 to 15, that this peer maintains while it leads. The other managers are spares; one replaces
    * a voter that is silent for 30 election timeouts. Give every manager the same value. Default: every manager votes.
    */
-  readonly managers?: number
+  readonly managers?: number | undefined
   /** Default: the process driver, and inline with no functions. */
-  readonly drivers?: readonly RuntimeDriver[]
+  readonly drivers?: readonly RuntimeDriver[] | undefined
   /**
    * The app's state machines by name. Give them to every peer that is or may become a manager. An object serves `default`, and a
    * function makes one for each namespace. See docs/guides/state-machines.md.
    */
-  readonly machines?: Readonly<Record<string, StateMachine<unknown, unknown> | MachineMaker>>
+  readonly machines?: Readonly<Record<string, StateMachine<unknown, unknown> | MachineMaker>> | undefined
   /** Makes `tasks: 'keep'` the default of every stop, also by `signal` or after a failure. The proxy then outlives the peer too. Has no effect without `dir`. */
-  readonly keepTasks?: boolean
+  readonly keepTasks?: boolean | undefined
   /**
    * How much this node keeps of each service's output, also after the tasks are gone. `keepMs` is from one second, by default a week.
    * `bytesMax` is from 1 MiB, by default 100 MiB. See docs/guides/logs.md.
    */
-  readonly logs?: { readonly keepMs?: number; readonly bytesMax?: number }
+  readonly logs?: { readonly keepMs?: number | undefined; readonly bytesMax?: number | undefined } | undefined
   /** Default: warnings and errors go to stderr, at most ten lines in ten seconds, and everything to `DEBUG=skein:*`. */
-  readonly logger?: Logger
+  readonly logger?: Logger | undefined
   /** Serves the dashboard; `peer.dashboard.link()` or an access key is the way in. */
-  readonly dashboard?: DashboardOptions
+  readonly dashboard?: DashboardOptions | undefined
   /** Serves /metrics, /livez and /readyz on host:port, without authentication. */
-  readonly monitoring?: { readonly listen: string }
+  readonly monitoring?: { readonly listen: string } | undefined
   /** Stops the peer when aborted. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /**
    * Milliseconds per raft tick (default 100, 10..1,000) and ticks without a leader before an election (default 10, 3..100).
    * A dead leader is noticed in about 1.5 × electionTicks × tickMs.
    */
-  readonly timing?: { readonly tickMs?: number; readonly electionTicks?: number }
+  readonly timing?: { readonly tickMs?: number | undefined; readonly electionTicks?: number | undefined } | undefined
 }
 
 export interface ResolvedPeerOptions {

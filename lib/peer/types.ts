@@ -40,7 +40,7 @@ export interface Dashboard {
    * Makes a link that works once, within 15 minutes. The page only reads, unless `operate` is true.
    * @throws ERR_SKEIN_FORBIDDEN for `operate` on a worker
    */
-  link(o?: { readonly operate?: boolean }): string
+  link(o?: { readonly operate?: boolean | undefined }): string
 }
 
 /** A running process of the cluster; also a `Cluster` to work with. */

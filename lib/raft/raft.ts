@@ -56,7 +56,7 @@ export interface ReadOptions extends WaitOptions {
    *
    * `stale` reads this peer's current state immediately.
    */
-  readonly consistency?: 'linearizable' | 'lease' | 'stale'
+  readonly consistency?: 'linearizable' | 'lease' | 'stale' | undefined
 }
 
 /**

@@ -16,7 +16,7 @@ import { inspectLog, type LogItem, type LogReport, listLog, RaftDisk } from './w
 
 export interface RecoveryOptions {
   /** Encoded state machine commands to append after the membership changes. Default: none. */
-  readonly commands?: readonly Uint8Array[]
+  readonly commands?: readonly Uint8Array[] | undefined
 }
 
 /** What a recovery does to a log, and what it costs. */

@@ -21,11 +21,11 @@ export interface FailoverOptions {
   /** The one fault of the run. */
   readonly incident: Incident
   /** Bugs to put in, or another core. */
-  readonly hooks?: SimHooks
+  readonly hooks?: SimHooks | undefined
   /** Takes one line for everything that happens. */
-  readonly trace?: (line: string) => void
+  readonly trace?: ((line: string) => void) | undefined
   /** Probability that a resumed node processes all missed ticks before reading a message. Default 1. */
-  readonly hastyTimersRate?: number
+  readonly hastyTimersRate?: number | undefined
 }
 
 /** Maximum ticks from a leader's death to the next leader's first commit. Usually two, more with late reports or split votes. */

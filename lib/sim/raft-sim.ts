@@ -18,17 +18,17 @@ export interface SimOptions {
   /** A whole number; the same one gives the same run. */
   readonly seed: number
   /** Events of the safety phase. Default 2,500. */
-  readonly eventsMax?: number
+  readonly eventsMax?: number | undefined
   /** What is left out of the run. Default nothing. */
-  readonly without?: Iterable<Ingredient>
+  readonly without?: Iterable<Ingredient> | undefined
   /** Checks that do not fail the run, to see what else notices. Default none. */
-  readonly skip?: Iterable<CheckName>
+  readonly skip?: Iterable<CheckName> | undefined
   /** Bugs to put in, or another core. */
-  readonly hooks?: SimHooks
+  readonly hooks?: SimHooks | undefined
   /** Changes the plan that the seed gave, to look at one corner more closely. */
-  readonly adjust?: (plan: SimPlan) => SimPlan
+  readonly adjust?: ((plan: SimPlan) => SimPlan) | undefined
   /** Takes one line for everything that happens. */
-  readonly trace?: (line: string) => void
+  readonly trace?: ((line: string) => void) | undefined
 }
 
 export const EVENTS_DEFAULT = 2_500

@@ -65,21 +65,21 @@ export type SimCoreConfig = SimPlan['core'] & {
 /** Hooks that let a test inject bugs, to prove that the checks catch them. All are off by default. */
 export interface SimHooks {
   /** Makes the core of a node at each of its starts. Default: a `RawNode`. */
-  readonly createCore?: (config: SimCoreConfig) => SimCore
+  readonly createCore?: ((config: SimCoreConfig) => SimCore) | undefined
   /** Changes what a node finds on its disk at a restart. */
-  readonly found?: (start: MemoryStorageStart, node: RaftId) => MemoryStorageStart
+  readonly found?: ((start: MemoryStorageStart, node: RaftId) => MemoryStorageStart) | undefined
   /** Changes or drops what is on its way between nodes. */
   readonly carry?: (message: Message) => Message | undefined
   /** Changes or leaves out what the state machine is given. */
   readonly apply?: (entry: Entry, node: RaftId) => Entry | undefined
   /** When the disk acknowledges a write. */
-  readonly diskAnswers?: 'when-durable' | 'at-once' | 'after-a-while'
+  readonly diskAnswers?: 'when-durable' | 'at-once' | 'after-a-while' | undefined
   /** Time units that a tick of a node lasts, in place of what was planned. */
-  readonly tickLength?: (planned: number, node: RaftId) => number
+  readonly tickLength?: ((planned: number, node: RaftId) => number) | undefined
   /** Whether nodes act on reports that a process is dead. */
-  readonly evidence?: 'believed' | 'ignored'
+  readonly evidence?: 'believed' | 'ignored' | undefined
   /** What a failed sync does. */
-  readonly syncFailure?: 'stops-the-node' | 'goes-unnoticed'
+  readonly syncFailure?: 'stops-the-node' | 'goes-unnoticed' | undefined
   /** Salvages a damaged log, so that the node keeps its id. Returning undefined retires the node, which is correct behaviour. */
   readonly readDamaged?: (start: MemoryStorageStart, damage: Damage, node: RaftId) => MemoryStorageStart | undefined
 }

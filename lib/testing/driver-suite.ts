@@ -44,13 +44,13 @@ export interface DriverSuite {
   /** The commands that make this driver's tasks do what the tests need. */
   readonly commands: DriverCommands
   /** Turns one of `commands` into fields of the spec, for a driver that needs an image or options. */
-  readonly spec?: (command: readonly string[]) => Partial<Assigned['spec']>
+  readonly spec?: ((command: readonly string[]) => Partial<Assigned['spec']>) | undefined
   /** The driver's size limit for one task's log. The flood test writes several times as much. */
   readonly logBytesMax: number
   /** Whether all drivers from `make` share a directory, so that logs outlive a driver. */
-  readonly keepsLogs?: boolean
+  readonly keepsLogs?: boolean | undefined
   /** A writable mount that outlives a task. Needed by a driver that declares `mounts`. The caller removes its data. */
-  readonly mount?: Mount
+  readonly mount?: Mount | undefined
 }
 
 const longMs = 60_000

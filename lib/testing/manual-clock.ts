@@ -14,7 +14,7 @@ export class ManualClock implements Clock {
   readonly #wallStartMs: number
   readonly #timers = new Set<Timer>()
 
-  constructor({ wallStartMs = 1_000_000 }: { readonly wallStartMs?: number } = {}) {
+  constructor({ wallStartMs = 1_000_000 }: { readonly wallStartMs?: number | undefined } = {}) {
     this.#wallStartMs = wallStartMs
   }
 

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
+import type { Filled } from '../../base/filled.js'
 import { parseSubnet, type Subnet } from '../../model/subnet.js'
 import { lineBytesMax } from '../line-splitter.js'
 import { sharedMemory } from '../process/task-files.js'
@@ -8,24 +9,24 @@ import { defaultPools, subnetSize } from './subnets.js'
 
 export interface DockerDriverOptions {
   /** The engine's Unix socket. Default: the one in DOCKER_HOST, or else the first usual socket that exists. */
-  readonly socket?: string
+  readonly socket?: string | undefined
   /** Whether this node runs containers with `container.privileged`. Default false. */
-  readonly allowPrivileged?: boolean
+  readonly allowPrivileged?: boolean | undefined
   /** IPv4 ranges from /8 to /22. Each network takes a /22. Default: 10.208.0.0/12, then 198.18.0.0/15. */
-  readonly addressPools?: readonly string[]
+  readonly addressPools?: readonly string[] | undefined
   /** By registry, the credential helper for pulls and pushes of the namespace `default`: `ecr-login` runs `docker-credential-ecr-login`. */
-  readonly credentialHelpers?: Readonly<Record<string, string>>
+  readonly credentialHelpers?: Readonly<Record<string, string>> | undefined
   /** A tmpfs for secrets and configs, which the engine sees at the same path. Default /dev/shm. */
-  readonly secretsDir?: string
+  readonly secretsDir?: string | undefined
   /** The directory for logs of ended tasks. Default: inside the peer's directory, or else memory. */
-  readonly dir?: string
+  readonly dir?: string | undefined
   /** Bytes of one log file of a task, from 32 KiB. Default 25 MiB in the engine, and 1 MiB once the task has ended. */
-  readonly logBytesMax?: number
+  readonly logBytesMax?: number | undefined
   /** Log files kept per task. Default 2. */
-  readonly logFilesMax?: number
+  readonly logFilesMax?: number | undefined
 }
 
-export interface DockerSettings extends Required<Omit<DockerDriverOptions, 'addressPools' | 'dir'>> {
+export interface DockerSettings extends Filled<Omit<DockerDriverOptions, 'addressPools' | 'dir'>> {
   readonly pools: readonly Subnet[]
   readonly dir: string | undefined
   readonly endedLogBytesMax: number

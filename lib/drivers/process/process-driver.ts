@@ -20,13 +20,13 @@ import { forsaken, type Layout, removeOwnFiles, removeSharedFiles, TaskFiles } f
 
 export interface ProcessDriverOptions {
   /** The directory for logs and process records, used by one peer at a time. Default: logs in memory, no records. */
-  readonly dir?: string
+  readonly dir?: string | undefined
   /** Bytes of one log file of a task, from 32 KiB. Default 1 MiB. */
-  readonly logBytesMax?: number
+  readonly logBytesMax?: number | undefined
   /** Log files kept per task: at most logBytesMax × logFilesMax bytes. Default 2. */
-  readonly logFilesMax?: number
+  readonly logFilesMax?: number | undefined
   /** Size limit for the logs of all ended tasks together; the oldest are dropped first. Default 1 GiB, in memory 64 MiB. */
-  readonly endedLogsBytesMax?: number
+  readonly endedLogsBytesMax?: number | undefined
 }
 
 /**

@@ -4,11 +4,11 @@ import { refuseUnknown } from '../../model/options.js'
 
 export interface StopOptions {
   /** Moves this node's tasks elsewhere first. */
-  readonly drain?: boolean
+  readonly drain?: boolean | undefined
   /** Bounds the drain, and the wait for open connections. Default 30,000, or the longest `drainMs` of a service. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** `keep` leaves containers running for the next start, for which the cluster waits 60 s. Other tasks always stop. Default 'stop'. */
-  readonly tasks?: 'stop' | 'keep'
+  readonly tasks?: 'stop' | 'keep' | undefined
 }
 
 export type LeaveOptions = Omit<StopOptions, 'tasks'>

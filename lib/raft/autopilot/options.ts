@@ -1,17 +1,18 @@
 import { SkeinError } from '../../base/errors.js'
+import type { Filled } from '../../base/filled.js'
 
 export interface AutopilotOptions {
   /** Voters to keep, from 1 to 15. An even number survives no more failures than the odd one below it. */
   readonly voters: number
   /** Milliseconds that a learner must stay responsive and caught up before promotion, up to an hour. Default 10,000. */
-  readonly stableMs?: number
+  readonly stableMs?: number | undefined
   /** Milliseconds of silence after which a voter counts as dead, from two election timeouts to a week. Default 60,000. */
-  readonly deadMs?: number
+  readonly deadMs?: number | undefined
   /** Entries by which a learner may trail the commit index and still count as caught up, up to a million. Default 1,000. */
-  readonly lagEntriesMax?: number
+  readonly lagEntriesMax?: number | undefined
 }
 
-export interface ResolvedAutopilotOptions extends Required<AutopilotOptions> {
+export interface ResolvedAutopilotOptions extends Filled<AutopilotOptions> {
   /** A member is healthy if it sent a message within this many milliseconds. Equals one election timeout. */
   readonly healthyMs: number
 }

@@ -7,11 +7,11 @@ import type { ConfState, Entry, HardState, Snapshot, Storage } from './state.js'
 /** The state loaded from disk at startup. */
 export interface MemoryStorageStart {
   /** The stored term, vote and commit index. */
-  readonly hardState?: HardState
+  readonly hardState?: HardState | undefined
   /** The newest snapshot; the entries follow it, or overlap it. */
-  readonly snapshot?: Snapshot
+  readonly snapshot?: Snapshot | undefined
   /** The stored entries, in order. */
-  readonly entries?: readonly Entry[]
+  readonly entries?: readonly Entry[] | undefined
 }
 
 /**

@@ -1,4 +1,5 @@
 import { SkeinError } from '../../base/errors.js'
+import type { Filled } from '../../base/filled.js'
 import { type Random, seededRandom } from '../../base/random.js'
 import type { RaftId, Storage } from './state.js'
 
@@ -15,47 +16,47 @@ export interface RaftOptions {
   /**
    * Highest index that the state machine has already applied. Later entries are handed out. Default: the last compacted index.
    */
-  readonly applied?: number
+  readonly applied?: number | undefined
   /** Bytes of entries in one append message; a single larger entry still travels alone. Default 256 KiB. */
-  readonly maxSizePerMsg?: number
+  readonly maxSizePerMsg?: number | undefined
   /** Bytes of committed entries handed out and not yet applied. Default 1 MiB. */
-  readonly maxCommittedSizePerReady?: number
+  readonly maxCommittedSizePerReady?: number | undefined
   /** Limit on the bytes of unapplied proposals. Further proposals are dropped ('too-much-uncommitted'). Default 8 MiB. */
-  readonly maxUncommittedEntriesSize?: number
+  readonly maxUncommittedEntriesSize?: number | undefined
   /** Limit on append messages in flight to one follower. At the limit no more entries are sent. Default 256. */
-  readonly maxInflightMsgs?: number
+  readonly maxInflightMsgs?: number | undefined
   /**
    * Limit on entry bytes in flight to one follower, at least maxSizePerMsg. On a slow network, heartbeats queue behind these
    * bytes. Default: the larger of 1 MiB and maxSizePerMsg.
    */
-  readonly maxInflightBytes?: number
+  readonly maxInflightBytes?: number | undefined
   /** Writes go to APPEND_THREAD and APPLY_THREAD as messages and are answered when durable; `advance` is not used. Default false. */
-  readonly asyncStorageWrites?: boolean
+  readonly asyncStorageWrites?: boolean | undefined
   /**
    * A leader steps down after electionTick without contact to a quorum. Followers with an active leader ignore vote requests.
    * Default false.
    */
-  readonly checkQuorum?: boolean
+  readonly checkQuorum?: boolean | undefined
   /** Ask whether an election could be won before raising the term (thesis §9.6). Default false. */
-  readonly preVote?: boolean
+  readonly preVote?: boolean | undefined
   /**
    * Makes each heartbeat response a promise not to vote or campaign for electionTick ticks. The value is the minimum duration of
    * those ticks, in the unit of the runner's clock. The promise also binds at startup, because the peer may have made one before
    * restarting. The peer ignores `forgetLeader` and may hold a lease as leader. Requires checkQuorum. Default 0: no promise.
    */
-  readonly votePromise?: number
+  readonly votePromise?: number | undefined
   /**
    * Numbers the heartbeats, so that a runner can measure round trips from the responses. Implied by `votePromise`. Default false.
    */
-  readonly numberedHeartbeats?: boolean
+  readonly numberedHeartbeats?: boolean | undefined
   /** How reads are confirmed: 'safe' by a round of heartbeats, 'lease' by trust in clocks (needs checkQuorum). Default 'safe'. */
-  readonly readOnlyOption?: 'safe' | 'lease'
+  readonly readOnlyOption?: 'safe' | 'lease' | undefined
   /** Followers drop proposals instead of passing them to the leader. Default false. */
-  readonly disableProposalForwarding?: boolean
+  readonly disableProposalForwarding?: boolean | undefined
   /** The layer above guarantees that configuration changes come one at a time. Default false. */
-  readonly disableConfChangeValidation?: boolean
+  readonly disableConfChangeValidation?: boolean | undefined
   /** A leader that is removed or made a learner becomes a follower at once. Default false. */
-  readonly stepDownOnRemoval?: boolean
+  readonly stepDownOnRemoval?: boolean | undefined
   /**
    * Runs elections exactly as etcd/raft does, for its test scripts only. Default false. This disables two fixes:
    *
@@ -65,13 +66,13 @@ export interface RaftOptions {
    * 2. etcd's vote rejections carry no commit index. Voters that never learn that a joint configuration has ended still need the
    * outgoing voters. Those voters have longer logs but may no longer campaign, so no leader is elected.
    */
-  readonly electionsAsInEtcd?: boolean
+  readonly electionsAsInEtcd?: boolean | undefined
   /** Uniform in [0, 1): spreads election timeouts. Default: a generator seeded with the id. */
-  readonly random?: Random
+  readonly random?: Random | undefined
 }
 
 /** Options with defaults filled in and bounds checked. Later code does not validate them again. */
-export type ResolvedRaftOptions = Required<Omit<RaftOptions, 'applied'>> & { readonly applied: number | undefined }
+export type ResolvedRaftOptions = Filled<Omit<RaftOptions, 'applied'>> & { readonly applied: number | undefined }
 
 const MIB = 1024 * 1024
 

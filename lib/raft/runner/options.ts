@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
+import { type Filled, withoutUndefined } from '../../base/filled.js'
 import type { Random } from '../../base/random.js'
 import type { ConfState, RaftId } from '../core/index.js'
 import { MemoryFiles, nodeFiles, type WalFiles } from '../wal/index.js'
@@ -24,34 +25,34 @@ export interface RaftRunnerOptions {
   /** Spreads the election timeouts. */
   readonly random: Random
   /** Milliseconds per tick, which is also the time between heartbeats. Default 100. */
-  readonly tickMs?: number
+  readonly tickMs?: number | undefined
   /** Ticks without a leader before asking for votes, from 3; each wait is drawn from [n, 2n). Default 10. */
-  readonly electionTicks?: number
+  readonly electionTicks?: number | undefined
   /**
    * Maximum entries applied between snapshots. Default 10,000. Each interval is drawn from 75% to 100% of this value, so that
    * peers do not snapshot at the same entry. A state over 1 MiB waits until the log has grown by an eighth of the state's size or
    * by `snapshotEveryBytes`. While a snapshot is being sent, new ones are postponed as long as memory allows.
    */
-  readonly snapshotEveryEntries?: number
+  readonly snapshotEveryEntries?: number | undefined
   /**
    * Fewer entries that suffice for a snapshot once the last one is 2 s old, or 2 s for each MiB. This shortens the replay at the next start, and
    * costs a peer under full load nothing. Default: none.
    */
-  readonly snapshotEarlyEntries?: number
+  readonly snapshotEarlyEntries?: number | undefined
   /** Bytes of entries applied between snapshots, if that comes first. Default 64 MiB. */
-  readonly snapshotEveryBytes?: number
+  readonly snapshotEveryBytes?: number | undefined
   /** Total send rate of snapshots in bytes per second, limited to leave capacity for heartbeats and writes. Default 16 MiB. */
-  readonly snapshotBytesPerSecond?: number
+  readonly snapshotBytesPerSecond?: number | undefined
   /** Entries kept in memory from before a snapshot, up to 16 MiB, so that a slightly lagging peer can catch up. Default 2,000. */
-  readonly trailingEntries?: number
+  readonly trailingEntries?: number | undefined
   /** Bytes of one proposal; more is refused with ERR_SKEIN_TOO_LARGE. Default 1.5 MiB. */
-  readonly maxEntryBytes?: number
+  readonly maxEntryBytes?: number | undefined
   /** Proposals waiting for their result; more are refused with ERR_SKEIN_BUSY. Default 10,000. */
-  readonly maxPendingProposals?: number
+  readonly maxPendingProposals?: number | undefined
   /** Bytes of proposals not yet applied; more are refused with ERR_SKEIN_BUSY. Default 8 MiB. */
-  readonly maxUncommittedBytes?: number
+  readonly maxUncommittedBytes?: number | undefined
   /** Reads waiting for confirmation; more are refused with ERR_SKEIN_BUSY. Default 10,000. */
-  readonly maxPendingReads?: number
+  readonly maxPendingReads?: number | undefined
   /**
    * Enables lease reads. Followers promise not to vote for another peer for electionTicks - 2 ticks, and the leader serves reads
    * locally for 90% of that time. Peers also abstain for electionTicks ticks after starting. The cost is that a dead leader is
@@ -60,14 +61,14 @@ export interface RaftRunnerOptions {
    * Promises travel in heartbeat responses, so peers with and without this option can be mixed. Only peers with it count towards
    * a lease. To disable the option, keep the peer stopped for an election timeout. Default false.
    */
-  readonly leaseReads?: boolean
+  readonly leaseReads?: boolean | undefined
   /** Bytes after which the log starts a new file, as it does after 1,024 writes. Default 64 MiB. */
-  readonly segmentBytes?: number
+  readonly segmentBytes?: number | undefined
   /** The disk; for tests and simulations. Default: node:fs, or memory without `dir`. */
-  readonly files?: WalFiles
+  readonly files?: WalFiles | undefined
 }
 
-export type ResolvedRunnerOptions = Required<Omit<RaftRunnerOptions, 'bootstrap' | 'dir'>> & {
+export type ResolvedRunnerOptions = Filled<Omit<RaftRunnerOptions, 'bootstrap' | 'dir'>> & {
   readonly dir: string
   readonly bootstrap: ConfState | undefined
 }
@@ -132,10 +133,6 @@ function part(options: object, name: keyof typeof parts, methods: readonly strin
 }
 
 /** An option given as undefined is an option not given. */
-function withoutUndefined<T extends object>(options: T): T {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as T
-}
-
 function whole(options: object, name: keyof RaftRunnerOptions, from: number, to: number): void {
   const got: unknown = (options as Readonly<Record<string, unknown>>)[name]
   if (typeof got === 'number' && Number.isSafeInteger(got) && got >= from && got <= to) return

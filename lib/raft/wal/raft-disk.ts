@@ -13,7 +13,7 @@ import { Wal, type WalMetrics, type WalOptions } from './wal.js'
 
 export interface RaftDiskOptions extends WalOptions {
   /** How many finished snapshots stay. Default 2. */
-  readonly keepSnapshots?: number
+  readonly keepSnapshots?: number | undefined
 }
 
 export interface RaftDiskOpened {

@@ -1,5 +1,6 @@
 import { assert, SkeinBug } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
+import type { Filled } from '../../base/filled.js'
 import { encodeBatches, encodeSeal, type SnapshotMark, type WalBatch } from './batch.js'
 import { nodeFiles, type WalFiles } from './files.js'
 import { Scratch } from './msgpack.js'
@@ -14,11 +15,11 @@ export interface WalOptions {
   readonly clusterId: string
   /** The raft id whose log this is. */
   readonly nodeId: number
-  readonly files?: WalFiles
+  readonly files?: WalFiles | undefined
   /** Bytes after which the next append starts a new segment, which takes several syncs. Default 64 MiB. */
-  readonly segmentBytes?: number
+  readonly segmentBytes?: number | undefined
   /** Bytes of zeros preallocated at a time. The write that includes them is proportionally slower. Default 256 KiB. */
-  readonly growBytes?: number
+  readonly growBytes?: number | undefined
 }
 
 /** What the log held when it was opened. */
@@ -54,7 +55,7 @@ interface Sealed {
  * trusted (Rebello et al., ATC '20).
  */
 export class Wal {
-  readonly #options: Required<WalOptions>
+  readonly #options: Filled<WalOptions>
   readonly #head: WalHead
   readonly #sealed: Sealed[]
   #segment: Segment
@@ -69,7 +70,7 @@ export class Wal {
   #entries = 0
   #bytes = 0
 
-  private constructor(options: Required<WalOptions>, head: WalHead, sealed: Sealed[], segment: Segment) {
+  private constructor(options: Filled<WalOptions>, head: WalHead, sealed: Sealed[], segment: Segment) {
     this.#options = options
     this.#head = head
     this.#sealed = sealed
@@ -81,8 +82,8 @@ export class Wal {
    * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
    */
   static async open(options: WalOptions): Promise<WalOpened> {
-    const resolved = { files: nodeFiles, segmentBytes: 64 * 1024 * 1024, growBytes: 256 * 1024, ...options }
-    const { files, dir } = resolved
+    const { dir, files = nodeFiles, segmentBytes = 64 * 1024 * 1024, growBytes = 256 * 1024 } = options
+    const resolved = { ...options, files, segmentBytes, growBytes }
     try {
       await files.makeDir(dir)
       const recovery = await recover(files, dir, resolved)
@@ -93,7 +94,7 @@ export class Wal {
     }
   }
 
-  static async #create(options: Required<WalOptions>): Promise<WalOpened> {
+  static async #create(options: Filled<WalOptions>): Promise<WalOpened> {
     const { files, dir, clusterId, nodeId, growBytes } = options
     const header = { clusterId, nodeId, seq: 1, firstIndex: 1, previousCrc: 0 }
     const segment = await createSegment(files, dir, header, encodeBatches([]), growBytes)
@@ -101,7 +102,7 @@ export class Wal {
     return { wal: new Wal(options, new WalHead(), [], segment), contents, repaired: undefined }
   }
 
-  static async #resume(options: Required<WalOptions>, recovery: Recovery): Promise<WalOpened> {
+  static async #resume(options: Filled<WalOptions>, recovery: Recovery): Promise<WalOpened> {
     const { contents, segments, repaired } = recovery
     const [before, last] = [segments.at(-2), segments.at(-1)]
     assert(last !== undefined, 'a recovered log has a last segment')

@@ -6,7 +6,7 @@ import { describeViolation } from './witness.js'
 
 export interface CheckOptions {
   /** Configurations visited per key before that key is undecided. Default 1,000,000: about a quarter of a minute. */
-  readonly statesMax?: number
+  readonly statesMax?: number | undefined
 }
 
 /** The result of a check. `states` counts the configurations visited over all keys. */

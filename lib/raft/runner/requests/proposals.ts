@@ -5,19 +5,19 @@ import { type Summary, Tally } from '../summary.js'
 
 export interface WaitOptions {
   /** Milliseconds from now. Past it the outcome is unknown, not failed. */
-  readonly deadlineMs?: number
+  readonly deadlineMs?: number | undefined
   /** Ends the wait. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface ConfirmOptions extends WaitOptions {
   /** Exempts the read from `maxPendingReads`. For reads that must not fail under load, and whose number the caller bounds. */
-  readonly isUrgent?: boolean
+  readonly isUrgent?: boolean | undefined
 }
 
 export interface ProposeOptions extends WaitOptions {
   /** Returned in ERR_SKEIN_OUTCOME_UNKNOWN. Lets the state machine recognise a retry. Default: term and index. */
-  readonly requestId?: string
+  readonly requestId?: string | undefined
 }
 
 /** A pending proposal. Kept to one object and one promise, because there can be tens of thousands per second. */
