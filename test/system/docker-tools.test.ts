@@ -10,7 +10,7 @@ import { type Cluster, dockerDriver, type ServiceSpec } from '../../lib/index.js
 import { startPeer } from '../cluster/support.js'
 import { apiAt } from '../docker-api/support.js'
 import { enterLab, eventually, type Machine } from '../support/engine.js'
-import { cliMain } from '../support/engine-cli.js'
+import { cliMain, publish } from '../support/engine-cli.js'
 
 const lab = await enterLab()
 t.setTimeout(300_000)
@@ -36,18 +36,20 @@ async function skein(machine: Machine, ...args: string[]): Promise<ChildProcess>
 }
 
 const onEdge = (...command: string[]) => text(start(edge, command[0] ?? '', command.slice(1)).stdout as Readable)
-const fetchOnEdge = async (url: string) => (await onEdge('busybox', 'wget', '-qO-', '-T', '20', url)).trim()
+const fetchOnEdge = async (url: string) => (await onEdge('timeout', '20', 'busybox', 'wget', '-qO-', url)).trim()
 const fetchText = async (url: string) => (await fetch(url).catch(() => undefined))?.text()
 
-const engine = await lab.startEngine()
-await engine.importBusybox()
+const [engine, registry] = await Promise.all([lab.startEngine(), lab.startRegistry()])
+// A tenant runs only images that it can pull.
+const image = `${registry.address}/busybox:latest`
+await engine.importBusybox(image)
+await publish(engine, image)
 const drivers = [dockerDriver({ socket: engine.socket })]
 const peer = await startPeer(t, { name: 'main', dir: lab.dir(), listen: `${lab.here.address}:0`, drivers, timing: {} })
 const join = await peer.invite('worker')
 const up = (machine: Machine, name: string) =>
   skein(machine, 'up', '--name', name, '--dir', `${dir}/${name}`, '--listen', `${machine.address}:7470`, '--join', join)
 const [edgePeer] = await Promise.all([up(edge, 'edge'), up(far, 'far')])
-const serve = () => skein(edge, 'docker-socket', host, '--dir', `${dir}/edge`)
 
 /** Each server answers `/metrics` with a metric that is named after its task. */
 function server(name: string, port: string, more: Partial<ServiceSpec>): ServiceSpec {
@@ -64,7 +66,7 @@ await peer.namespaces.create({ name: 'shop' })
 const shop = peer.namespace('shop')
 // The subnet has five virtual addresses.
 await peer.networks.create({ name: 'tiny', engine: { subnet: '172.29.0.0/28' } })
-const [image, networks] = ['busybox:latest', ['tiny']]
+const networks = ['tiny']
 const onFar = { constraints: [`node.id == ${(await peer.nodes.get('far')).id}`] }
 await Promise.all([
   peer.services.create(server('box', '80', { task: { image, networks } }), { wait: true }),
@@ -74,7 +76,7 @@ await Promise.all([
   shop.services.create(server('own', '80', { task: { image } }), { wait: true }),
 ])
 const everybody = ['box1 1', ...[1, 2, 3, 4, 5, 6].map((slot) => `proc${slot} 1`)]
-let socket = await serve()
+const socket = await skein(edge, 'docker-socket', host, '--dir', `${dir}/edge`)
 const api = apiAt(`${dir}/docker.sock`)
 
 async function reported(): Promise<readonly string[]> {
@@ -93,7 +95,8 @@ await t.test('addresses work as soon as they are reported, and outlast the socke
   process.kill(proxy || Number.NaN, 'SIGKILL')
   await eventually('a new proxy serves', async () => (await fetchOnEdge(`http://${addresses[0]}/metrics`)) === everybody[0])
   t.same(await answers(), everybody)
-  socket = await serve()
+  // With a join string, the command has to find its node by itself.
+  await skein(edge, 'docker-socket', host, '--connect', await peer.invite('manager'))
   t.same(await reported(), addresses)
 })
 
@@ -107,7 +110,7 @@ await t.test('a container reaches the tasks of its networks and no others, and n
   const hosts = [...(await addressesIn(peer, ids)), ...(await addressesIn(shop, ownIds))]
   const reached = async (cluster: Cluster, service: string, targets: readonly string[]): Promise<readonly string[]> => {
     let output = ''
-    const script = targets.map((target) => `wget -qO- -T 20 http://${target}/metrics 2>/dev/null`).join(';')
+    const script = targets.map((target) => `timeout 20 wget -qO- http://${target}/metrics 2>/dev/null`).join(';')
     await cluster.tasks.exec(service, ['sh', '-c', script], { onOutput: (_stream, data) => (output += Buffer.from(data)) })
     return output.trim().split('\n')
   }
@@ -154,7 +157,7 @@ for (const program of dockers)
       docker(`exec -t ${box} tty`),
       docker('stats --no-stream --format', '{{.Name}} {{.MemUsage}}'),
     ])
-    t.match(table, /\n\w{12} +busybox:latest +"sh -c .*ago +Up .* box\.1\.\w{25}\n/)
+    t.match(table, /\n\w{12} +\S+busybox:latest +"sh -c .*ago +Up .* box\.1\.\w{25}\n/)
     t.same([logs, user], ['serving\n', 'nobody 1 /tmp\n'])
     t.match(ofService, /^box\.1\.\w{12}@main +\| serving\n$/)
     t.match(terminal, /^\/dev\/pts\/\d+\r\n$/)
