@@ -26,7 +26,15 @@ interface Definition {
 }
 
 /** Fields that a real engine sends at API 1.50 and the definition lacks, by the end of their path. `^` is the root. */
-const undeclared: readonly string[] = ['^.ID', '^.Warnings', '^.BridgeNfIptables', '^.BridgeNfIp6tables', '.PreviousSpec']
+const undeclared: readonly string[] = [
+  '^.ID',
+  '^.Warnings',
+  '^.BridgeNfIptables',
+  '^.BridgeNfIp6tables',
+  '.PreviousSpec',
+  // The definition names the engine's type of network for an attachment, which has Swarm's.
+  ...['ID', 'Version', 'CreatedAt', 'UpdatedAt', 'Spec', 'DriverState'].map((name) => `NetworksAttachments[].Network.${name}`),
+]
 /** Values that a real engine sends and the definition's lists lack. */
 const unlisted: readonly unknown[] = ['rollback_started', 'rollback_paused', 'rollback_completed']
 
