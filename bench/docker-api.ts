@@ -77,7 +77,11 @@ async function timeOf(path: string): Promise<{ readonly ms: number; readonly pro
 }
 
 async function listRows(): Promise<readonly Row[]> {
-  const rows = [atMost(`first list of ${tasks} tasks, which get their addresses, ms`, (await timeOf('/tasks')).ms, 1_000, 'ms')]
+  const first = await timeOf('/tasks')
+  const rows = [
+    atMost(`first list of ${tasks} tasks, which get their addresses, ms`, first.ms, 1_000, 'ms'),
+    toTell('its processor time, ms', first.processor, null, 'less'),
+  ]
   for (const [what, path] of Object.entries({ tasks: '/tasks', containers: '/containers/json' })) {
     const times = []
     for (let run = 0; run < runs; run++) times.push(await timeOf(path))

@@ -32,6 +32,10 @@ export class Redirects {
     this.#serve = serve
   }
 
+  get isInstalled(): boolean {
+    return this.#installed !== undefined
+  }
+
   /** Runs no program if nothing has changed. Calls must not overlap. */
   async set(
     matches: readonly Match[],

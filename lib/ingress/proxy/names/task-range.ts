@@ -69,6 +69,12 @@ export class TaskRange {
     const wasInUse = this.isInUse
     const ports = await this.#open()
     ports.prune()
+    try {
+      if (!ports.redirects.isInstalled) await this.#install(ports)
+    } catch (error) {
+      if (!wasInUse) await this.close().catch(() => undefined) // the first error is the cause
+      throw error
+    }
     const shares = new Shares(Array.from(ports.book.owners.values(), (task) => this.#serviceOf(task)?.namespace))
     let problem: string | undefined
     const addresses = tasks.map((task) => {
@@ -78,12 +84,8 @@ export class TaskRange {
       problem ??= refusal
       return refusal === undefined ? (ports.book.addressOf(task) ?? '') : ''
     })
-    try {
-      await this.sync()
-    } catch (error) {
-      if (!wasInUse) await this.close().catch(() => undefined) // the first error is the cause
-      throw error
-    }
+    // One rule redirects the whole range. The owners are recorded only for the next proxy, so no client waits for that.
+    this.#world.changed()
     return { addresses, problem }
   }
 
@@ -92,7 +94,11 @@ export class TaskRange {
     if (!this.isInUse) return
     const ports = await this.#open()
     ports.prune()
-    if (ports.book.owners.size === 0) return await this.close()
+    if (ports.book.owners.size === 0) await this.close()
+    else await this.#install(ports)
+  }
+
+  async #install(ports: VirtualPorts): Promise<void> {
     if (!hasDevice(this.#bridge.device)) {
       await addDevice(this.#bridge.device)
       ports.redirects.forget()
