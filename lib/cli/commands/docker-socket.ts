@@ -79,14 +79,14 @@ async function placeOf(cwd: string, path: string, { tlsCert, tlsKey = tlsCert, t
   }
 }
 
-/** The node of the directory that was asked. With a key or a join string, the only node that has this host's name and address. */
+/** The node of the directory that was asked. With a key or a join string, a node that has this host's name and address. */
 async function localNode({ dir }: Session, nodes: readonly Node[]): Promise<string | undefined> {
   if (dir !== undefined) return await (await import('../../offline/node-of-dir.js')).nodeOfDir(dir)
   const own = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address))
-  const [node, ...more] = nodes.filter(({ state, address, description }) => {
+  const node = nodes.find(({ state, address, description }) => {
     const host = parseHostPort(address)?.host ?? ''
     const isName = !/^[\d.]+$|:/.test(host)
     return state !== 'down' && description?.hostname === hostname() && (isName || own.includes(host))
   })
-  return more.length === 0 ? node?.id : undefined
+  return node?.id
 }
