@@ -7,7 +7,7 @@ import { messageOf } from '../base/errors.js'
 import { limited } from '../base/limited.js'
 import type { Logger } from '../base/logger.js'
 import { pause } from '../base/pause.js'
-import type { Task, Tasks } from '../contract/tasks.js'
+import type { TaskAddresses as Answer, Task, Tasks } from '../contract/tasks.js'
 
 export interface AddressWorld {
   readonly cluster: { readonly tasks: Pick<Tasks, 'addresses'> }
@@ -52,8 +52,9 @@ export class TaskAddresses {
   async #learn(ids: readonly string[]): Promise<void> {
     for (let at = 0; at < ids.length; at += idsPerCall) {
       const some = ids.slice(at, at + idsPerCall)
-      const addresses = await this.#ask(some)
-      for (const id of some) this.#known.set(id, addresses?.[id])
+      const { addresses, obstacle } = await this.#ask(some)
+      if (obstacle !== undefined) this.#warn(obstacle)
+      for (const id of some) this.#known.set(id, addresses[id])
     }
     if (!this.#isRenewing) void this.#renewWhileUsed()
   }
@@ -73,30 +74,25 @@ export class TaskAddresses {
   async #renew(): Promise<void> {
     for (const [id, address] of this.#known) if (address === undefined) this.#known.delete(id)
     const held = [...this.#known.keys()].slice(0, idsPerCall)
-    const addresses = held.length === 0 ? undefined : await this.#ask(held)
-    if (addresses === undefined) return
+    if (held.length === 0) return
+    const { addresses, obstacle } = await this.#ask(held)
+    if (obstacle !== undefined && Object.keys(addresses).length === 0) return
     for (const id of held) {
       if (addresses[id] === undefined) this.#known.delete(id)
       else this.#known.set(id, addresses[id])
     }
   }
 
-  /** Undefined if the node has not answered. */
-  async #ask(ids: readonly string[]): Promise<Readonly<Record<string, string>> | undefined> {
+  #ask(ids: readonly string[]): Promise<Answer> {
     const { cluster, stopping: signal, node = '' } = this.#world
-    try {
-      const { addresses, obstacle } = await cluster.tasks.addresses(node, ids, { signal })
-      if (obstacle !== undefined) this.#warn(obstacle)
-      return obstacle !== undefined && Object.keys(addresses).length === 0 ? undefined : addresses
-    } catch (error) {
-      if (!signal.aborted) this.#warn(messageOf(error))
-      return undefined
-    }
+    return cluster.tasks
+      .addresses(node, ids, { signal })
+      .catch((error: unknown) => ({ addresses: {}, obstacle: messageOf(error) }))
   }
 
   /** Clients poll, so the same reason is logged only once in a row. */
   #warn(obstacle: string): void {
-    if (obstacle !== this.#obstacle)
+    if (obstacle !== this.#obstacle && !this.#world.stopping.aborted)
       this.#world.logger.warn({}, `running tasks get no address, so Traefik and Prometheus cannot dial them: ${obstacle}`)
     this.#obstacle = obstacle
   }
