@@ -80,6 +80,19 @@ export type {
   Secrets,
 } from './contract/payloads.js'
 export type { Problem, ProblemList, Webhook, WebhookSpec, Webhooks } from './contract/problems.js'
+export type {
+  QueueJob,
+  QueueJobError,
+  QueueJobFilter,
+  QueueJobPage,
+  QueueJobState,
+  QueueJobSummary,
+  QueuePurge,
+  QueueSettings,
+  QueueStatus,
+  Queues,
+  QueueTotals,
+} from './contract/queues.js'
 export type { StackChange, StackRelease } from './contract/releases.js'
 export type { ServiceVersion } from './contract/rollouts.js'
 export type { Certificate, Certificates, Hold, PathStep, RouteCertificate, UrlWhy } from './contract/routes.js'

@@ -17,6 +17,7 @@ const entries = {
   drivers: 'lib/drivers/index.ts',
   compose: 'lib/compose/index.ts',
   'docker-api': 'lib/docker-api/index.ts',
+  queue: 'lib/queue/index.ts',
   'node-cron': 'lib/coordination/node-cron.ts',
   sim: 'lib/sim/index.ts',
   testing: 'lib/testing/index.ts',

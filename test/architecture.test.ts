@@ -46,6 +46,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'overlay/transport',
   ],
   coordination: ['base', 'model', 'contract'],
+  queue: ['base', 'model', 'wire', 'contract', 'coordination'],
   machines: ['base', 'model', 'wire', 'contract', 'store'],
   scheduler: ['base', 'model', 'store'],
   orchestrator: ['base', 'model', 'store', 'scheduler'],

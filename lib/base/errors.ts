@@ -108,6 +108,8 @@ export interface ErrorDetail {
     readonly step: 'encode' | 'decode' | 'apply' | 'query' | 'result' | 'snapshot' | 'restore' | 'replay'
     readonly code?: string
   }
+  /** The awaited job is dead: it used up its attempts, threw a `FinalError`, or kept losing its worker. The message has its last error. */
+  ERR_SKEIN_JOB_FAILED: { readonly queue: string; readonly id: string }
   /** No driver of this name on the peer. */
   ERR_SKEIN_NO_DRIVER: { readonly driver: string; readonly available: readonly string[] }
   /** The driver could not prepare or start the task: the task becomes `rejected` or `failed` with this reason. */

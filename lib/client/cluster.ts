@@ -24,6 +24,7 @@ import { networksOver } from './networks.js'
 import { nodesOver } from './nodes.js'
 import { payloadsOver } from './payloads.js'
 import { problemsOver } from './problems.js'
+import { queuesOver } from './queues.js'
 import { releasesOver } from './releases.js'
 import { servicesOver } from './services.js'
 import { tasksOver } from './tasks.js'
@@ -60,6 +61,7 @@ export function clusterOver(
     networks: networksOver(calls),
     usage: usageOver(calls),
     certificates: certificatesOver(calls),
+    queues: queuesOver(calls),
     releases: releasesOver(calls),
     ...payloadsOver(calls),
     ...imagesOver(calls),

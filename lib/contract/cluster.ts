@@ -24,6 +24,7 @@ import type { Networks } from './networks.js'
 import type { Nodes } from './nodes.js'
 import type { Configs, Secrets } from './payloads.js'
 import type { ProblemList, Webhooks } from './problems.js'
+import type { Queues } from './queues.js'
 import type { Certificates, UrlWhy } from './routes.js'
 import type { Services } from './services.js'
 import type { Stacks } from './stacks.js'
@@ -45,6 +46,8 @@ export interface Cluster extends Topics, Coordination {
   readonly tasks: Tasks
   /** Runs a task once. */
   readonly jobs: Jobs
+  /** Inspects and manages job queues. Apps add and run jobs through `skein/queue`. */
+  readonly queues: Queues
   /** Checks each step from a URL to a task. `address` replaces the look-up of the URL's host. */
   why(url: string, o?: Call & { readonly address?: string | undefined }): Promise<UrlWhy>
   /** The certificates of HTTP routes. */

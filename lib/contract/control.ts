@@ -19,6 +19,7 @@ import { networkVerbs } from './networks.js'
 import { nodeVerbs } from './nodes.js'
 import { payloadVerbs } from './payloads.js'
 import { problemVerbs } from './problems.js'
+import { queueVerbs } from './queues.js'
 import { releaseVerbs } from './releases.js'
 import { rolloutVerbs } from './rollouts.js'
 import { certificateVerbs, routeVerbs } from './routes.js'
@@ -49,6 +50,7 @@ export const verbs = {
   ...nodeVerbs,
   ...payloadVerbs,
   ...problemVerbs,
+  ...queueVerbs,
   ...releaseVerbs,
   ...rolloutVerbs,
   ...routeVerbs,

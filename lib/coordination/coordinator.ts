@@ -1,6 +1,7 @@
 /** The locks and duties of one peer or client. Sets no timer and sends nothing until the app uses one of them. */
 
-import { abortable } from '../base/abort.js'
+import { setMaxListeners } from 'node:events'
+import { abortable, whenAborted } from '../base/abort.js'
 import { SkeinError } from '../base/errors.js'
 import { pause, settlesWithin } from '../base/pause.js'
 import type { Call, CallHead } from '../contract/call.js'
@@ -12,6 +13,7 @@ import { OptionWarnings } from '../model/option-warnings.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpected } from './duty-options.js'
 import { DutyRunner, holdForWork, type Offer } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
+import { type Holder, holderKey } from './holder.js'
 import { LeasePool } from './lease-pool.js'
 import { acquireLock, unlessHeld } from './lock.js'
 import { OwnLocks } from './own-locks.js'
@@ -33,6 +35,10 @@ export class Coordinator {
   readonly #runners = new Set<DutyRunner>()
   readonly #named = new Map<string, DutyRunner>()
   readonly #leaderWork = new Set<DutyRunner>()
+  /** The workers of queues. */
+  readonly #workers = new Set<(withinMs: number) => Promise<void>>()
+  readonly #jobsFinished = new AbortController()
+  #takesJobs = true
   #leadingTerm: number | undefined
   #stopped: Promise<void> | undefined
 
@@ -42,6 +48,18 @@ export class Coordinator {
     this.#refused = new RefusalQueue(world)
     this.#locks = new OwnLocks(world)
     this.#warnings = new OptionWarnings(world.logger)
+    setMaxListeners(0, this.#jobsFinished.signal)
+    const holder: Holder = {
+      world,
+      stopped: this.#jobsFinished.signal,
+      lease: (terms, pin) => this.#pool.get(terms, pin),
+      enlist: (label, finish) => {
+        if (!this.#takesJobs) throw stopped(label)
+        this.#workers.add(finish)
+        return () => this.#workers.delete(finish)
+      },
+    }
+    Object.defineProperty(this.api.duties, holderKey, { value: holder })
   }
 
   readonly api: Coordination = {
@@ -145,8 +163,14 @@ export class Coordinator {
     }
   }
 
+  /** The workers of queues take no more jobs, and abort those that still run after `withinMs`. Never rejects. */
+  async finishJobs(withinMs: number): Promise<void> {
+    this.#takesJobs = false
+    await Promise.all([...this.#workers].map((finish) => finish(withinMs)))
+  }
+
   /**
-   * Aborts all work and locks, waits for the work to settle and the locks to be released, then ends the leases. Never rejects. Idempotent.
+   * Lets jobs finish. Then aborts all work and locks, waits for the work to settle and the locks to be released, then ends the leases. Never rejects. Idempotent.
    * @param deserted Aborts when too few managers remain to answer.
    */
   stop(deserted?: AbortSignal): Promise<void> {
@@ -155,6 +179,13 @@ export class Coordinator {
   }
 
   async #stop(deserted: AbortSignal | undefined): Promise<void> {
+    const finished = this.finishJobs(Number.POSITIVE_INFINITY)
+    if (this.#workers.size > 0) {
+      // Without a quorum, no completion could commit.
+      const unlisten = whenAborted(deserted, () => void this.finishJobs(0))
+      await finished.finally(unlisten)
+    }
+    this.#jobsFinished.abort(stopped('queue'))
     if (this.#runners.size === 0 && this.#pool.isEmpty) return await this.#pool.close(stopped('lease'))
     const runners = [...this.#runners]
     const released = Promise.all(runners.map((runner) => runner.stop('this process is stopping')))

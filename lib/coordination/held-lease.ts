@@ -61,6 +61,7 @@ export class HeldLease {
   #renewedMs: number
   #wallOffsetMs: number
   #stream: Stream | undefined
+  #following: AbortController | undefined
   #cancelExpiry: (() => void) | undefined
   #cancelRenewals: (() => void) | undefined
   #closed: Promise<void> | undefined
@@ -99,6 +100,13 @@ export class HeldLease {
 
   get signal(): AbortSignal {
     return this.#ended.signal
+  }
+
+  /** Aborts when the lease opens its stream again, as after an election. Other streams to the leader may be stuck then. */
+  get following(): AbortSignal {
+    this.#following ??= new AbortController()
+    setMaxListeners(0, this.#following.signal)
+    return this.#following.signal
   }
 
   /** Keeps `mayHaveKeys` true from now until a renewal after the write says otherwise. */
@@ -253,6 +261,8 @@ export class HeldLease {
     const stream = { cancel: new AbortController(), sinceMs: clock.now(), received: 0, expected: 0, receivedBefore: 0 }
     this.#stream?.cancel.abort()
     this.#stream = stream
+    this.#following?.abort()
+    this.#following = undefined
     let isBroken = false
     try {
       for await (const grant of caller.stream('lease', { lease: this.id }, stream.cancel.signal)) {

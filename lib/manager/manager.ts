@@ -53,6 +53,7 @@ import { VoterKeeper } from './members/voter-keeper.js'
 import { voterFloor } from './members/votes.js'
 import type { Founding, ManagerOptions } from './options.js'
 import { Lookout } from './problems/lookout.js'
+import { QueueKeeper } from './queues/queue-keeper.js'
 import { FirstElection } from './replica/first-election.js'
 import { Mesh } from './replica/mesh.js'
 import type { RaftLinks } from './replica/raft-links.js'
@@ -95,6 +96,7 @@ export class Manager {
   #canaries: CanaryWatch | undefined
   #blobKeeper: BlobKeeper | undefined
   #leaseKeeper: LeaseKeeper | undefined
+  #queueKeeper: QueueKeeper | undefined
   /** Aborts when this manager's leadership ends. Dependants, such as local sessions, then look for the next leader. */
   #term = new AbortController()
   #changed: Deferred<void> = deferred()
@@ -500,6 +502,7 @@ export class Manager {
     this.#reconciler = reconciler
     this.#canaries = canaries
     this.#leaseKeeper = new LeaseKeeper({ store: this.store, clock, dial: this.#o.dial, confirm: () => this.#confirm(term) })
+    this.#queueKeeper = new QueueKeeper({ store: this.store, clock, logger })
     this.#blobKeeper = new BlobKeeper({ ...this.#controlWorld(), confirm: () => this.#confirm(term) })
     const roles = new RoleKeeper({
       clock,
@@ -535,6 +538,7 @@ export class Manager {
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),
       this.#leaseKeeper,
+      this.#queueKeeper,
       { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() },
     ]
   }
@@ -651,6 +655,10 @@ export class Manager {
       dial: o.dial,
       leaseKeeper: () => {
         if (this.leading && this.#leaseKeeper !== undefined) return this.#leaseKeeper
+        throw this.#notLeader()
+      },
+      queueKeeper: () => {
+        if (this.leading && this.#queueKeeper !== undefined) return this.#queueKeeper
         throw this.#notLeader()
       },
       status: () => this.status(),

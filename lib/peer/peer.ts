@@ -289,6 +289,9 @@ class RunningPeer implements Peer {
   get jobs() {
     return this.#api.jobs
   }
+  get queues() {
+    return this.#api.queues
+  }
   get kv() {
     return this.#api.kv
   }
@@ -549,6 +552,7 @@ class RunningPeer implements Peer {
 
   async #stop(drain: boolean, timeoutMs: number, failure: unknown): Promise<void> {
     const untilMs = this.#state.clock.now() + timeoutMs
+    for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) void each.finishJobs(timeoutMs)
     await this.#undraining?.stop()
     const { signal: deserted } = this.#deserted
     const unfollow = this.#followDesertion()

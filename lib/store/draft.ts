@@ -49,6 +49,18 @@ export class Draft {
     this.tables.write(row)
   }
 
+  /** Runs `act` on a draft of its own. If it throws, only its writes are rolled back. It must not use `onUndo`. */
+  part(act: (draft: Draft) => void): void {
+    const part = new Draft(this.tables, this.version, this, this.term)
+    try {
+      act(part)
+    } catch (error) {
+      part.undo()
+      throw error
+    }
+    for (const was of part.#was) if (this.#isFirstTouch(was)) this.#was.push(was)
+  }
+
   /** For a change of very many rows that bypasses `write`. Such a change reaches no watcher and makes no event. */
   onUndo(undo: () => void): void {
     this.#undoers ??= []

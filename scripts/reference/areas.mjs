@@ -10,7 +10,7 @@ export const areas = [
   ['specs', 'The types of a spec', 'ServiceSpec'],
   ['stacks', 'Stacks', 'Stacks'],
   ['coordination', 'Locks, singletons and schedules', 'Coordination Locks Duties Turn LeaseOptions Registration'],
-  ['state', 'Keys, topics and state machines', 'KV Topics Replication Machines StateMachine'],
+  ['state', 'Keys, topics, queues and state machines', 'KV Topics Queues Replication Machines StateMachine'],
   [
     'resources',
     'Secrets, configs, networks, images and volumes',
@@ -36,6 +36,7 @@ export const titles = {
   'skein/drivers': 'Drivers, which run tasks',
   'skein/compose': 'Reading stack files',
   'skein/docker-api': 'Docker’s Engine API for a cluster',
+  'skein/queue': 'Job queues',
   'skein/node-cron': 'A coordinator for node-cron',
   'skein/sim': 'Simulations and the checker of histories',
   'skein/testing': 'Test suites for your own implementations',

@@ -4,6 +4,7 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { systemClock } from '../../lib/base/system.js'
 import { callsOver } from '../../lib/client/calls.js'
 import { imagesOver } from '../../lib/client/images.js'
+import { queuesOver } from '../../lib/client/queues.js'
 import type { PlainCalls } from '../../lib/client/workflow.js'
 import { withWorkflows } from '../../lib/client/workflows.js'
 import type { CertificateAuthority } from '../../lib/contract/authority.js'
@@ -304,6 +305,9 @@ function plainCalls(state: FakeState): PlainCalls {
       },
     },
     usage: { get: unmeasured, tasks: unmeasured, history: unmeasured },
+    queues: queuesOver(
+      callsOver({ call: unmeasured, stream: () => unmeasured() as never }, systemClock, new OptionWarnings(silentLogger)),
+    ),
     jobs: {
       run() {
         throw new Error('test/system/jobs.test.ts runs jobs on a real cluster')

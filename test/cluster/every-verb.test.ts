@@ -11,6 +11,7 @@ import { ManagerChoice } from '../../lib/client/connection/manager-choice.js'
 import { type AnyVerb, isStream, type Result, traitsOf, verbNames } from '../../lib/contract/control.js'
 import { type Change, type Cluster, connect, inlineDriver, type KeyRole } from '../../lib/index.js'
 import { keyRoles } from '../../lib/model/access-key.js'
+import { createQueue } from '../../lib/queue/index.js'
 import { freePorts, startPeer } from './support.js'
 import { sampleOf } from './verb-samples.js'
 
@@ -23,7 +24,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
     'no key',
   ],
   [/^(volumes\.evacuate|blobs\.check)$/, 'the cluster’s admin'],
-  [/^(status|watch|access\.self|namespaces\.(get|list))$/, keyRoles],
+  [/^(status|watch|access\.self|(namespaces|queues)\.(get|list))$/, keyRoles],
   [
     /^(logs|events\.list|routes\.why|rollouts\.versions|stacks\.history|(configs|images|certificates|problems)\.list|tasks\.(addresses|stats|why))$/,
     [viewer, deployer, admin],
@@ -33,7 +34,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^usage\.\w+$/, [viewer, deployer, admin]],
   [/^(invite|backup|(tokens|ca|webhook|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
-  [/^(lease|(kv|leases|claims|runs|duties|topics|machines)\.\w+)$/, [coordinator, deployer, admin]],
+  [/^(lease|(kv|leases|claims|runs|duties|topics|machines|queues)\.\w+)$/, [coordinator, deployer, admin]],
   [
     /^(services|rollouts|releases|routes|certificates|tasks|secrets|configs|networks|volumes|images|builds|blobs)\.\w+$/,
     [deployer, admin],
@@ -61,6 +62,7 @@ async function populate(cluster: Cluster, name: string): Promise<readonly string
   await cluster.services.replace(id, { ...spec, task: { ...task, env: { B: data } } }, version, { wait: true })
   await cluster.kv.put(name, data)
   await cluster.locks.acquire(name)
+  await createQueue(cluster, name).add(data, { id: name })
   return [...made.map((each) => each.id), id, `${id}.1.1`]
 }
 
@@ -114,6 +116,7 @@ async function stateOf(cluster: Cluster): Promise<unknown> {
   return [
     ...(await Promise.all(lists)).map(({ items }) => items.map(facts)),
     [await cluster.kv.get('rival'), await cluster.kv.get('olden')],
+    (await cluster.queues.list()).items.map(({ counts, isPaused }) => [counts, isPaused]),
     (await cluster.access.list()).items.map(({ id }) => id),
   ]
 }
@@ -190,7 +193,7 @@ t.test('each role may call exactly its verbs, and learns and changes nothing of 
     Promise.all(verbs.flatMap((verb) => tenants.map((tenant) => tryVerb(verb, tenant))))
   const writes = verbNames.filter((verb) => traitsOf(verb).effect === 'write')
   // These make objects of the caller's own under the foreign names, which another verb would then find.
-  const creating = writes.filter((verb) => /\.(create|ensure|puts?|increment|transaction|login|reserve)$/.test(verb))
+  const creating = writes.filter((verb) => /\.(create|ensure|puts?|increment|transaction|login|reserve|add)$/.test(verb))
   await tryAll(verbNames.filter((verb) => !writes.includes(verb)))
   await tryAll(writes.filter((verb) => !creating.includes(verb)))
   for (const verb of creating) await tryAll([verb])

@@ -12,7 +12,7 @@ import type { View } from '../../store/view.js'
 import { within } from '../../store/within.js'
 
 /** The first of these parameters that a call has names its object. */
-const names = ['spec.name', 'ref', 'name', 'stack', 'service', 'task', 'registry', 'settings.image', 'image']
+const names = ['spec.name', 'ref', 'name', 'stack', 'service', 'task', 'registry', 'settings.image', 'image', 'queue']
 /** An exec shows only its program, because passwords are often typed as arguments. */
 const details = {
   role: 'role',
@@ -23,6 +23,7 @@ const details = {
   'rollback to': 'rollbackTo',
   node: 'node',
   force: 'force',
+  paused: 'isPaused',
   image: 'spec.task.image',
   program: 'request.command.0',
 }

@@ -22,6 +22,7 @@ import { networkHandlers } from './networks.js'
 import { nodeHandlers } from './nodes.js'
 import { payloadHandlers } from './payloads.js'
 import { problemHandlers } from './problems.js'
+import { queueHandlers } from './queues.js'
 import { releaseHandlers } from './releases.js'
 import { rolloutHandlers } from './rollouts.js'
 import { routeHandlers } from './routes.js'
@@ -76,6 +77,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...auditHandlers(view, { submit, once }),
     ...eventHandlers(view),
     ...leaseHandlers(world, { submit }),
+    ...queueHandlers(world),
     ...rolloutHandlers(world, { submit, once }),
     ...releaseHandlers(world, { submit, once }),
     ...taskHandlers(view, world, silence),

@@ -3,7 +3,7 @@
 import { SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import { invalidOption } from '../../contract/call-options.js'
-import { type Params, type Result, unknownOutcome } from '../../contract/control.js'
+import { type Params, unknownOutcome, type Verb } from '../../contract/control.js'
 import type { kvVerbs } from '../../contract/kv.js'
 import type { KeyValue } from '../../model/kv.js'
 import { defaultNamespace, inNamespace, type Sight } from '../../model/namespace.js'
@@ -53,7 +53,7 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
       const submitted = puts.map(([id, key, value]) =>
         submit([{ op: 'kv.put', key, value }], { ...shared, requestId: requestIdIn(store.view(), context.namespace, id) }),
       )
-      return answersOf(await Promise.allSettled(submitted), context)
+      return answersOf('kv.puts', await Promise.allSettled(submitted), context)
     },
     'kv.delete': async ({ key, ifVersion }, context) => {
       // A put carries the condition, in the same command: all operations happen or none, and watchers hear only of the deletion.
@@ -82,15 +82,19 @@ function* keysSeen(view: View, sight: Sight, { prefix, after, afterIn, start }: 
   for (const namespace of later) if (first === defaultNamespace || namespace > first) yield* keysIn(namespace, undefined)
 }
 
-/** If one put may be retried, the whole call fails. The retry finds the outcomes of the others by their request ids. */
-function answersOf(outcomes: readonly PromiseSettledResult<number>[], { requestId }: CallContext): Result<'kv.puts'> {
+/** If one command may be retried, the whole call fails. The retry finds the outcomes of the others by their request ids. */
+export function answersOf<Answer>(
+  verb: Verb,
+  outcomes: readonly PromiseSettledResult<Answer>[],
+  { requestId }: CallContext,
+): (Answer | Pick<SkeinError, 'code' | 'message' | 'detail'>)[] {
   return outcomes.map((outcome) => {
     if (outcome.status === 'fulfilled') return outcome.value
     const error: unknown = outcome.reason
     if (!(error instanceof SkeinError)) throw error
     if (retryClassOf(error) === undefined) return { code: error.code, message: error.message, detail: error.detail }
     const isNoneWritten = outcomes.every((each) => each.status === 'rejected' && retryClassOf(each.reason) !== 'unknown')
-    throw isNoneWritten ? error : unknownOutcome('kv.puts', requestId, error)
+    throw isNoneWritten ? error : unknownOutcome(verb, requestId, error)
   })
 }
 

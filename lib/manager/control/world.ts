@@ -28,6 +28,7 @@ import type { ProblemDesk } from '../problems/desk.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 import type { LeaseWorld } from './leases.js'
 import type { LiveFacts } from './present.js'
+import type { QueueWorld } from './queues.js'
 
 /** What the verbs need of the `AcmeKeeper`. */
 interface AcmeOrders {
@@ -46,7 +47,7 @@ export interface Lookouts {
   alarm(): Promise<AlarmState>
 }
 
-export interface ControlWorld extends LiveFacts, LeaseWorld {
+export interface ControlWorld extends LiveFacts, LeaseWorld, QueueWorld {
   lookout(): Lookouts
   readonly clock: Clock
   readonly store: Store

@@ -11,6 +11,7 @@ import type { OpsOf } from '../../operation.js'
 import { keyRow } from '../kv/rows.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { checkRoom } from '../namespace/room.js'
+import { freeJobsOf } from '../queue/moves.js'
 import { closeSchedules, recordGrant, recordRelease, reserveDuty, type runOps } from './run-ops.js'
 
 /** Limits for `default`. The leader keeps a timer for each lease, and one answer lists all claims. */
@@ -105,6 +106,7 @@ function endLease(draft: Draft, { id: lease }: Lease, wallMs: number): void {
   const claims = [...draft.tables.leases.claimsOfLease(lease)]
   draft.write({ kind: 'lease', key: lease, record: undefined })
   for (const key of draft.tables.keyLifetimes.ofLease(lease)) draft.write(keyRow(key, undefined))
+  freeJobsOf(draft, lease)
   for (const claim of claims) {
     draft.write({ kind: 'claim', key: ticketKey(claim), record: undefined })
     recordRelease(draft, claim, 'lost', wallMs)

@@ -1,0 +1,59 @@
+/** The public `queues` object. */
+import type { Call } from '../contract/call.js'
+import { refuseUnknown } from '../contract/call-options.js'
+import type { Params } from '../contract/control.js'
+import type { Queues } from '../contract/queues.js'
+import { settingNames } from '../model/queue.js'
+import { unpackData } from '../wire/job-data.js'
+import type { Calls } from './calls.js'
+
+/** A million jobs take a thousand commands. */
+const wholeQueueMs = 300_000
+
+export function queuesOver({ call }: Calls): Queues {
+  const configure = async (name: string, params: Params<'queues.configure'>, o: Call | undefined): Promise<void> => {
+    await call('queues.configure', params, o, { name })
+  }
+  return {
+    list: (o) => call('queues.list', {}, o),
+    get: (queue, o) => call('queues.get', { queue }, o),
+    jobs(queue, o) {
+      const { state, after, limit = 100 } = o ?? {}
+      const params = { queue, limit, ...(state !== undefined && { state }), ...(after !== undefined && { after }) }
+      return call('queues.jobs', params, o, { own: ['state', 'limit', 'after'] })
+    },
+    async job(queue, id, o) {
+      const job = await call('queues.job', { queue, id }, o)
+      return job === null ? undefined : { ...job, data: unpackData(job.data), result: unpackData(job.result) }
+    },
+    async retry(queue, o) {
+      const ids = o?.ids
+      return await call('queues.retry', { queue, ...(ids !== undefined && { ids }) }, patient('queues.retry', o), {
+        own: ['ids'],
+      })
+    },
+    async purge(queue, o) {
+      const ids = o?.ids
+      const states = o?.states ?? [
+        'completed',
+        'dead',
+        ...(ids === undefined ? [] : (['waiting', 'delayed', 'blocked'] as const)),
+      ]
+      const params = { queue, states, ...(ids !== undefined && { ids }) }
+      return await call('queues.purge', params, patient('queues.purge', o), { own: ['ids', 'states'] })
+    },
+    pause: (queue, o) => configure('queues.pause', { queue, isPaused: true, settings: {} }, o),
+    resume: (queue, o) => configure('queues.resume', { queue, isPaused: false, settings: {} }, o),
+    async configure(queue, given, o) {
+      refuseUnknown('queues.configure', given, settingNames)
+      const settings = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
+      await configure('queues.configure', { queue, settings }, o)
+    },
+  }
+}
+
+/** Refuses an id in the place of the options, which would otherwise choose all jobs. */
+function patient(name: string, o: Call | undefined): Call {
+  if (typeof o !== 'object' || Array.isArray(o)) refuseUnknown(name, o === undefined ? o : String(o), ['ids'])
+  return { ...o, deadlineMs: o?.deadlineMs ?? wholeQueueMs }
+}

@@ -1,0 +1,108 @@
+/** The verbs of job queues. */
+
+import type { Params } from '../../contract/control.js'
+import type { queueVerbs } from '../../contract/queues.js'
+import { keyIn, nameKey } from '../../model/lease.js'
+import { inNamespace } from '../../model/namespace.js'
+import { asBytes, jobsPerCommand, type QueueJobState, type QueueRecord } from '../../model/queue.js'
+import type { Op } from '../../store/command.js'
+import { namespacesSeen } from '../../store/nouns/namespace/queries.js'
+import { emptyQueue } from '../../store/nouns/queue/moves.js'
+import type { Store } from '../../store/store.js'
+import { pageOfJobs, presentJob, presentQueue, takenJob } from '../queues/present.js'
+import type { QueueKeeper } from '../queues/queue-keeper.js'
+import type { CallContext, Handlers } from './handlers.js'
+import { answersOf } from './kv.js'
+import { requestIdIn } from './sight.js'
+import { submissionOf } from './writer.js'
+
+export interface QueueWorld {
+  readonly store: Store
+  readonly leaderWaitMs: number
+  leading(): boolean
+  linearizable(deadlineMs: number): Promise<void>
+  /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  queueKeeper(): QueueKeeper
+}
+
+type QueueOp = Extract<Op, { op: `queue.${string}` }>
+
+/** Blocked jobs go first, because removing the head of a group would let its next job start. */
+const purgeOrder = ['blocked', 'waiting', 'delayed', 'completed', 'dead'] as const
+
+export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVerbs> {
+  const { store } = world
+  const submit = (op: QueueOp, context: CallContext) =>
+    store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
+  const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
+  const keeper = () => (world.leading() ? world.queueKeeper() : undefined)
+  const shown = (record: QueueRecord) =>
+    presentQueue(record, store.view(), store.time.peek(), keeper()?.workersOf(nameKey(record)) ?? 0)
+
+  const add = async (queue: string, { requestId, ...entry }: Params<'queues.add'>['entries'][number], context: CallContext) => {
+    const own = { ...context, requestId: requestIdIn(store.view(), context.namespace, requestId) }
+    const { result: firstSeq = 0 } = await submit({ op: 'queue.add', queue, ...entry }, own)
+    const [index, seen] = [indexOf(queue, context), new Set<string>()]
+    return entry.jobs.map(([id]) => seen.size < seen.add(id).size && (index.get(id)?.seq ?? firstSeq) >= firstSeq)
+  }
+
+  /** Repeats an operation for the jobs that are in `states` now, so that jobs which keep arriving cannot prolong the call. */
+  const sweep = async (
+    op: Extract<QueueOp, { op: 'queue.retry' | 'queue.purge' }>,
+    states: readonly QueueJobState[],
+    context: CallContext,
+  ): Promise<number> => {
+    if (op.ids !== undefined) return (await submit(op, context)).result ?? 0
+    await world.linearizable(world.leaderWaitMs)
+    let left = states.reduce((sum, state) => sum + indexOf(op.queue, context).count(state), 0)
+    for (let step = 0, total = 0; ; step++) {
+      const own = { ...context, requestId: `${context.requestId}.${step}`, audit: step === 0 ? context.audit : undefined }
+      // The steps of an earlier attempt of this call are already missing from `left`.
+      const isRepeated = store.view().outcomeOf(own.requestId) !== undefined
+      if (!isRepeated && step > 0 && left <= 0) return total
+      const { result = 0 } = await submit({ ...op, count: Math.min(left, jobsPerCommand) }, own)
+      total += result
+      if (!isRepeated) left = result === 0 ? 0 : left - result
+    }
+  }
+
+  return {
+    // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
+    'queues.add': async ({ queue, entries }, { signal: _, ...context }) =>
+      answersOf('queues.add', await Promise.allSettled(entries.map((entry) => add(queue, entry, context))), context),
+    'queues.exchange': async ({ worker, ...exchange }, context) => {
+      await submit({ op: 'queue.exchange', ...exchange }, context)
+      const jobs = store.view().queues.takenIn(exchange.lease, exchange.turn)
+      keeper()?.exchanged(keyIn(context.namespace, exchange.queue), worker, exchange.take - jobs.length)
+      return jobs.map(takenJob)
+    },
+    'queues.follow': (request, { namespace, signal }) =>
+      world.queueKeeper().follow(keyIn(namespace, request.queue), request, signal),
+    async *'queues.results'({ queue, ids }, { namespace, signal }) {
+      // A new leader may not have applied a job yet that its predecessor acknowledged.
+      await world.linearizable(world.leaderWaitMs)
+      yield* world.queueKeeper().results(keyIn(namespace, queue), ids, signal)
+    },
+    'queues.list': async (_, context) => {
+      const view = store.view()
+      const records = namespacesSeen(view, context).flatMap((namespace) => [...view.queues.allIn(namespace)])
+      return { items: records.map(shown), version: view.version, stale: false }
+    },
+    'queues.get': async ({ queue }, { namespace }) =>
+      shown(store.view().queues.record(keyIn(namespace, queue)) ?? emptyQueue(queue, namespace)),
+    'queues.jobs': async ({ queue, ...filter }, { namespace }) => pageOfJobs(store, keyIn(namespace, queue), filter),
+    'queues.job': async ({ queue, id }, context) => {
+      const job = indexOf(queue, context).get(id)
+      return job === undefined ? null : { ...presentJob(store, job), data: asBytes(job.data), result: asBytes(job.result) }
+    },
+    'queues.retry': (params, context) => sweep({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
+    'queues.purge': (params, context) => {
+      const states = purgeOrder.filter((state) => params.states.includes(state))
+      return sweep({ op: 'queue.purge', ...params, states, count: 0 }, states, context)
+    },
+    'queues.configure': async (change, context) => {
+      await submit({ op: 'queue.configure', ...change }, context)
+      return null
+    },
+  }
+}

@@ -1,0 +1,22 @@
+/**
+ * queue: an app's side of the job queues, and the entry `skein/queue`.
+ *
+ * May import: base, model, wire, contract, coordination. Must never know: Raft, the tables, links.
+ * @module
+ */
+export { FinalError } from './final-error.js'
+export { createQueue } from './queue.js'
+export type {
+  AddedJob,
+  AddOptions,
+  Job,
+  JobDefaults,
+  JobKeys,
+  JobOptions,
+  JobWrite,
+  Queue,
+  QueueCall,
+  QueueWorker,
+  ResultOptions,
+  WorkOptions,
+} from './types.js'

@@ -1,0 +1,113 @@
+/** Keeps a worker under a lease and connected to the leader, and stops it gracefully. */
+import { abortable, whenAborted } from '../base/abort.js'
+import { backoffMs } from '../base/backoff.js'
+import { messageOf, SkeinError } from '../base/errors.js'
+import { pause, settlesWithin } from '../base/pause.js'
+import { retryClassOf } from '../base/retry.js'
+import type { HeldLease } from '../coordination/held-lease.js'
+import type { Holder } from '../coordination/holder.js'
+import type { LeaseTerms } from '../coordination/lease-pool.js'
+import { type AttemptWorld, graceMs } from './attempt.js'
+import { follow } from './follow.js'
+import { Shift } from './shift.js'
+
+export interface WorkerTerms extends Pick<AttemptWorld, 'queue' | 'handler'> {
+  readonly concurrency: number
+  readonly lease: LeaseTerms
+  readonly stopMs: number
+}
+
+/** How long a stop waits for the answer to its last report. Without an answer, the jobs are freed when the lease ends. */
+const farewellMs = 1_000
+/** A thousand jobs may fail in a second. Their errors are kept with them. */
+const warnEveryMs = 1_000
+
+export class Worker {
+  readonly #holder: Holder
+  readonly #terms: WorkerTerms
+  readonly #stopping = new AbortController()
+  /** Aborts when the running jobs have had their time. */
+  readonly #overdue = new AbortController()
+  readonly #warnedMs = new Map<string, number>()
+  readonly #isWorking = (): boolean => !this.#isDone
+  #shift: Shift | undefined
+  #work: Promise<void> = Promise.resolve()
+  #isDone = false
+
+  constructor(holder: Holder, terms: WorkerTerms) {
+    this.#holder = holder
+    this.#terms = terms
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_STOPPED */
+  start(): void {
+    const leave = this.#holder.enlist(`queue ${this.#terms.queue}`, (withinMs) =>
+      this.stop(Math.min(withinMs, this.#terms.stopMs)),
+    )
+    this.#work = this.#run().finally(() => {
+      this.#isDone = true
+      leave()
+    })
+  }
+
+  /** Never rejects. Of several calls, the one whose time ends first aborts the jobs. */
+  async stop(withinMs: number): Promise<void> {
+    const { clock } = this.#holder.world
+    this.#stopping.abort()
+    void this.#shift?.close()
+    const cancel = clock.after(withinMs, () => this.#overdue.abort())
+    await abortable(this.#work, this.#overdue.signal, 'stop').catch(() => undefined) // the time is over
+    cancel()
+    this.#shift?.abort(new SkeinError('ERR_SKEIN_STOPPED', 'the worker has stopped', { what: 'worker' }))
+    await settlesWithin(this.#work, clock, graceMs + farewellMs)
+  }
+
+  async #run(): Promise<void> {
+    const [{ world, lease: leaseOf }, { signal }] = [this.#holder, this.#stopping]
+    for (let failures = 0; !signal.aborted; ) {
+      try {
+        await this.#serve(await abortable(leaseOf(this.#terms.lease, this.#isWorking), signal, 'lease'))
+        failures = 0
+      } catch (error) {
+        if (signal.aborted) return
+        const isPassing = retryClassOf(error) !== undefined
+        if (!isPassing) this.#warn('refused', undefined, `the worker gets no jobs, and keeps trying: ${messageOf(error)}`)
+        await pause(world.clock, backoffMs(failures++, { firstMs: 100, maxMs: isPassing ? 1_000 : 30_000 }, world.random), signal)
+      }
+    }
+  }
+
+  /** Resolves when the lease has ended or the worker stops, and its attempts are over. */
+  async #serve(lease: HeldLease): Promise<void> {
+    const [{ world }, { queue, handler, concurrency }] = [this.#holder, this.#terms]
+    const warn: AttemptWorld['warn'] = (kind, id, words) => this.#warn(kind, id, words)
+    const shift = new Shift({ ...world, queue, handler, warn }, lease, concurrency)
+    const request = { queue, lease: lease.id, worker: shift.id, concurrency }
+    this.#shift = shift
+    try {
+      while (lease.isLive() && !this.#stopping.signal.aborted) {
+        // The lease's renewals notice a new leader long before this stream has been silent for its limit.
+        const over = new AbortController()
+        const undo = [lease.signal, lease.following, this.#stopping.signal].map((each) => whenAborted(each, () => over.abort()))
+        const open = (signal: AbortSignal) => world.caller.stream('queues.follow', request, signal)
+        await follow(world, over.signal, open, (isReady) => isReady && shift.wake()).finally(() => {
+          for (const each of undo) each()
+        })
+      }
+      if (!this.#stopping.signal.aborted)
+        this.#warn('lease', undefined, `its jobs are aborted: ${messageOf(lease.signal.reason)}`)
+    } finally {
+      await shift.close()
+    }
+  }
+
+  #warn(kind: string, id: string | undefined, words: string): void {
+    const [{ clock, logger }, { queue }] = [this.#holder.world, this.#terms]
+    if (clock.now() < (this.#warnedMs.get(kind) ?? Number.NEGATIVE_INFINITY) + warnEveryMs) return
+    this.#warnedMs.set(kind, clock.now())
+    logger.warn(
+      { queue, ...(id !== undefined && { job: id }) },
+      `queue ${queue}: ${id === undefined ? '' : `job ${id}: `}${words}`,
+    )
+  }
+}

@@ -1,0 +1,105 @@
+/** The jobs of one queue, in the orders that its operations need. No operation visits more jobs than it changes. Pure. */
+import { isFinished, type JobRecord, jobStates, type QueueJobState } from '../../../model/queue.js'
+import { OrderedList } from '../../ordered-list.js'
+
+export type TimePlace = Pick<JobRecord, 'atMs' | 'seq'>
+type GroupPlace = Pick<JobRecord, 'group' | 'seq'>
+export type JobIndexView = Omit<JobIndex, 'put'>
+
+/**
+ * A job that has lost this many workers may be what kills them. A process runs one such job of a queue at a time, so the jobs
+ * that only ran beside it do not die with it. With 1, an ordinary crash would slow down all the jobs that it interrupted.
+ */
+const suspectLosses = 2
+
+const byTime = (a: TimePlace, b: TimePlace): number => a.atMs - b.atMs || a.seq - b.seq
+const byPriority = (a: JobRecord, b: JobRecord): number => b.priority - a.priority || byTime(a, b)
+const byGroup = (a: GroupPlace, b: GroupPlace): number => (a.group === b.group ? a.seq - b.seq : a.group < b.group ? -1 : 1)
+
+export class JobIndex {
+  /** `keyIn(namespace, name)`. */
+  readonly key: string
+  readonly #jobs = new Map<string, JobRecord>()
+  readonly #states = Object.fromEntries(jobStates.map((state) => [state, new OrderedList(byTime)])) as Record<
+    QueueJobState,
+    OrderedList<JobRecord, TimePlace>
+  >
+  /** Each waiting job is in one of these two. */
+  readonly #ready = new OrderedList<JobRecord>(byPriority)
+  readonly #suspects = new OrderedList<JobRecord>(byPriority)
+  readonly #leasesWithSuspect = new Map<string, number>()
+  /** The unfinished jobs that have a group. */
+  readonly #grouped = new OrderedList<JobRecord, GroupPlace>(byGroup)
+  #sizeBytes = 0
+  #completedBytes = 0
+
+  constructor(key: string) {
+    this.key = key
+  }
+
+  get size(): number {
+    return this.#jobs.size
+  }
+  get sizeBytes(): number {
+    return this.#sizeBytes
+  }
+  get completedBytes(): number {
+    return this.#completedBytes
+  }
+  get(id: string): JobRecord | undefined {
+    return this.#jobs.get(id)
+  }
+  count(state: QueueJobState): number {
+    return this.#states[state].size
+  }
+  /** The job with the earliest `atMs`. */
+  first(state: QueueJobState): JobRecord | undefined {
+    return this.#states[state].first
+  }
+  /** Ordered by `atMs`. */
+  slice(state: QueueJobState, count: number, from?: TimePlace): readonly JobRecord[] {
+    return this.#states[state].slice(count, from)
+  }
+  /** The only job of the group that is not blocked. */
+  headOf(group: string): JobRecord | undefined {
+    const [job] = this.#grouped.slice(1, { group, seq: 0 })
+    return job?.group === group ? job : undefined
+  }
+  /** The waiting job that this lease gets next. */
+  nextFor(lease: string): JobRecord | undefined {
+    const ready = this.#ready.first
+    const suspect = this.#leasesWithSuspect.has(lease) ? undefined : this.#suspects.first
+    return suspect !== undefined && (ready === undefined || byPriority(suspect, ready) < 0) ? suspect : ready
+  }
+
+  put(id: string, was: JobRecord | undefined, job: JobRecord | undefined): void {
+    if (was !== undefined) this.#list(was, 'delete')
+    if (job === undefined) this.#jobs.delete(id)
+    else {
+      this.#jobs.set(job.id, job)
+      this.#list(job, 'add')
+    }
+  }
+
+  #list(job: JobRecord, act: 'add' | 'delete'): void {
+    const by = act === 'add' ? 1 : -1
+    const isSuspect = job.tries.losses >= suspectLosses
+    this.#states[job.state][act](job)
+    if (job.state === 'waiting') (isSuspect ? this.#suspects : this.#ready)[act](job)
+    if (job.group !== '' && !isFinished(job)) this.#grouped[act](job)
+    const bytes = by * bytesOf(job)
+    this.#sizeBytes += bytes
+    if (job.state === 'completed') this.#completedBytes += bytes
+    if (!isSuspect || job.hold === undefined) return
+    const count = (this.#leasesWithSuspect.get(job.hold.lease) ?? 0) + by
+    if (count === 0) this.#leasesWithSuspect.delete(job.hold.lease)
+    else this.#leasesWithSuspect.set(job.hold.lease, count)
+  }
+}
+
+/** What counts against the limit on bytes. */
+export function bytesOf({ id, group, data, result, tries }: JobRecord): number {
+  let bytes = id.length + group.length + data.length + result.length
+  for (const { message } of tries.errors) bytes += message.length
+  return bytes
+}
