@@ -141,6 +141,6 @@ t.test('requests share a read, but never one that began before them', async (t) 
   let calls = 0
   const ask = () => reads.get('key', async () => ++calls)
   const answers = Promise.all([ask(), ask(), ask()])
-  await clock.advance(1_000)
+  clock.advance(1_000)
   t.strictSame(await answers, [1, 2, 2])
 })
