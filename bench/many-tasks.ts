@@ -42,6 +42,8 @@ async function largeRows(): Promise<readonly Row[]> {
   const growth = medianOf(large, 'seconds') / 5 / medianOf(ours, 'seconds')
   return [
     toTell(`${5 * tasks} tasks run on ${5 * workers} workers, s`, medianOf(large, 'seconds'), null, 'less'),
+    toTell("the leader's processor time for each task, ms", medianOf(large, 'leaderMsPerTask'), null, 'less'),
+    toTell("the workers' processor time for each task, ms", medianOf(large, 'workersMsPerTask'), null, 'less'),
     atMost('time for each task, beside the smaller run', Math.round(growth * 100) / 100, 1.3, '×'),
     atMost('elections, most in one run', Math.max(...large.map(({ elections }) => elections)), 0, 'elections'),
   ]

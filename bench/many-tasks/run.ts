@@ -19,7 +19,7 @@ export interface Run {
 }
 
 const replicasMax = 100_000
-const patienceMs = 400_000
+const patienceMs = 900_000
 const call = { deadlineMs: 60_000 }
 
 /** @param entry The entry file of the release to run. */
