@@ -90,7 +90,8 @@ async function runTests() {
   const again = otherEngine ? together.filter((name) => onEachEngine.includes(name)) : []
   const others = values.node.map((version) => ({ node: otherNode(version), label: `node ${version}: ` }))
   // Newer versions of Node play the seeds a quarter faster.
-  const optionsOf = ({ name }) => (moreSeeds.includes(name) ? { node: others.at(-1)?.node, limitMs: 1_800_000, isSpare: true } : {})
+  const optionsOf = ({ name }) =>
+    moreSeeds.includes(name) ? { node: others.at(-1)?.node, limitMs: 1_800_000, isSpare: true } : {}
   const jobs = [
     ...checks.map((each) => ({ name: each[0], kind: 'computes', lanes: 1, run: () => check(...each) })),
     ...batches(together).map((batch) => testJob(batch, optionsOf(batch))),
