@@ -3,6 +3,8 @@ import type { Clock } from '../base/clock.js'
 import { isError, messageOf, SkeinError } from '../base/errors.js'
 import type { Params } from '../contract/control.js'
 import type { TakenJob } from '../contract/queues.js'
+import type { HeldLease } from '../coordination/held-lease.js'
+import { guarded } from '../coordination/own-claim.js'
 import { commitBytesMax, errorCharsMax, resultBytesMax } from '../model/queue.js'
 import { packData, unpackData } from '../wire/job-data.js'
 import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
@@ -24,6 +26,7 @@ export const graceMs = 1_000
 export class Attempt {
   readonly #world: AttemptWorld
   readonly #taken: TakenJob
+  readonly #lease: HeldLease
   readonly #ended: (ending: Ending) => void
   /** Made on first use, because a signal costs more than the rest of an attempt. */
   #controller: AbortController | undefined
@@ -33,9 +36,10 @@ export class Attempt {
   #isOver = false
 
   /** @param ended Called once. */
-  constructor(world: AttemptWorld, taken: TakenJob, ended: (ending: Ending) => void) {
+  constructor(world: AttemptWorld, taken: TakenJob, lease: HeldLease, ended: (ending: Ending) => void) {
     this.#world = world
     this.#taken = taken
+    this.#lease = lease
     this.#ended = ended
   }
 
@@ -87,7 +91,11 @@ export class Attempt {
   }
 
   #signal(): AbortSignal {
-    this.#controller ??= new AbortController()
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController()
+      // After a pause, a handler's timer can fire before that of the lease, while another worker already has the job.
+      guarded(this.#controller.signal, this.#lease)
+    }
     if (this.#aborted !== undefined) this.#controller.abort(this.#aborted.reason)
     return this.#controller.signal
   }

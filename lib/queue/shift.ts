@@ -98,7 +98,7 @@ export class Shift {
       report({ outcome: 'unstarted' })
       return
     }
-    const attempt = new Attempt(this.#world, job, (ending) => {
+    const attempt = new Attempt(this.#world, job, this.#lease, (ending) => {
       this.#running.delete(attempt)
       report(ending)
       this.#exchangeSoon()
