@@ -3,6 +3,7 @@ import t from 'tap'
 import { systemClock } from '../../lib/base/system.js'
 import { type App, AppProcesses } from '../coordination/app-processes.js'
 import { type Act, idleSince, violations } from '../coordination/history.js'
+import { jobViolations } from '../coordination/job-history.js'
 import type { Commands } from '../coordination/peer-process.js'
 import { eventually } from './support.js'
 
@@ -22,38 +23,50 @@ async function resumed(history: readonly Act[], after: string, without?: App<Com
   })
 }
 
-t.test('holders never overlap and no time starts twice', { timeout: rounds * 300_000 }, async (t) => {
-  await using cluster = new AppProcesses<Commands>()
-  const { apps, history } = cluster
-  await cluster.startManagers()
-  await cluster.add('worker')
-  const allWorkRuns = (after: string, without?: App<Commands>) => resumed(history, after, without)
-  const faults: Record<string, readonly [(app: App<Commands>) => unknown, (app: App<Commands>) => unknown]> = {
-    kill: [(app) => app.kill(), (app) => app.start().then(() => app.call('compete', leaseMs))],
-    pause: [(app) => app.signal('SIGSTOP'), (app) => app.signal('SIGCONT')],
-    cut: [(app) => app.call('cut'), (app) => app.call('heal')],
-  }
-  for (const app of apps) await app.call('compete', leaseMs)
-  await allWorkRuns('the start')
-  for (let round = 0; round < rounds; round++) {
-    for (const [at, [fault, [inject, repair]]] of Object.entries(faults).entries()) {
-      // Two rounds cover every pair of a fault and a victim.
-      const duty = (round + at) % 2 === 0 ? 'run-once' : 'leader'
-      const holder = history.findLast(({ name, type }) => name === duty && type === 'begin')
-      const victim = apps.find(({ id }) => id === holder?.node)!
-      await inject(victim)
-      await allWorkRuns(`a ${fault} of the holder of ${duty}`, victim)
-      await repair(victim)
-      await cluster.leader()
+t.test(
+  'holders never overlap, no time starts twice, and no job is lost or completed twice',
+  { timeout: rounds * 300_000 },
+  async (t) => {
+    await using cluster = new AppProcesses<Commands>()
+    const { apps, history } = cluster
+    await cluster.startManagers()
+    await cluster.add('worker')
+    const allWorkRuns = (after: string, without?: App<Commands>) => resumed(history, after, without)
+    const compete = (app: App<Commands>) => app.call('compete', leaseMs).then(() => app.call('runJobs', leaseMs))
+    const faults: Record<string, readonly [(app: App<Commands>) => unknown, (app: App<Commands>) => unknown]> = {
+      kill: [(app) => app.kill(), (app) => app.start().then(() => compete(app))],
+      pause: [(app) => app.signal('SIGSTOP'), (app) => app.signal('SIGCONT')],
+      cut: [(app) => app.call('cut'), (app) => app.call('heal')],
     }
-    const leader = await cluster.leader()
-    for (const byMs of [-2_000, 120_000, 0]) {
-      await leader.call('shiftClock', byMs)
-      await allWorkRuns(`a clock shift to ${byMs} ms`)
+    for (const app of apps) await compete(app)
+    await allWorkRuns('the start')
+    for (let round = 0; round < rounds; round++) {
+      for (const [at, [fault, [inject, repair]]] of Object.entries(faults).entries()) {
+        // Two rounds cover every pair of a fault and a victim.
+        const duty = (round + at) % 2 === 0 ? 'run-once' : 'leader'
+        const holder = history.findLast(({ name, type }) => name === duty && type === 'begin')
+        const victim = apps.find(({ id }) => id === holder?.node)!
+        await inject(victim)
+        await allWorkRuns(`a ${fault} of the holder of ${duty}`, victim)
+        await repair(victim)
+        await cluster.leader()
+      }
+      const leader = await cluster.leader()
+      for (const byMs of [-2_000, 120_000, 0]) {
+        await leader.call('shiftClock', byMs)
+        await allWorkRuns(`a clock shift to ${byMs} ms`)
+      }
+      await Promise.all(apps.map((app) => app.kill()))
+      await Promise.all(apps.map((app) => app.start().then(() => compete(app))))
+      await allWorkRuns('a restart of all')
     }
-  }
-  t.same(violations(history), [])
-})
+    t.same(violations(history), [])
+    for (const app of apps) await app.call('addNoMoreJobs')
+    const tally = await eventually('the queue runs empty', () => apps[0]!.call('tally'))
+    t.same(jobViolations(cluster.jobHistory, tally), [])
+    t.ok(tally.completed.length > 0)
+  },
+)
 
 for (const hasDirs of [false, true]) {
   t.test(

@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline'
 import { makeFoundingToken, type Status } from '../../lib/index.js'
 import { eventually, freePorts } from '../cluster/support.js'
 import type { Act } from './history.js'
+import type { JobAct } from './job-history.js'
 
 type Callable = Record<string, (argument: never) => unknown>
 
@@ -57,6 +58,7 @@ export class App<Commands extends Callable> {
 export class AppProcesses<Commands extends Callable> implements AsyncDisposable {
   readonly apps: App<Commands>[] = []
   readonly history: Act[] = []
+  readonly jobHistory: JobAct[] = []
   readonly #program: URL
   readonly #dir = mkdtempSync(join(tmpdir(), 'skein-apps-'))
 
@@ -96,7 +98,11 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
   async fork(options: object | null): Promise<App<Commands>> {
     const app = new App<Commands>(() => {
       const child = fork(this.#program, [JSON.stringify(options)], { execArgv: [], stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
-      createInterface({ input: child.stdout! }).on('line', (line) => this.history.push(JSON.parse(line)))
+      createInterface({ input: child.stdout! }).on('line', (line) => {
+        const act: Act | JobAct = JSON.parse(line)
+        if ('job' in act) this.jobHistory.push(act)
+        else this.history.push(act)
+      })
       return child
     })
     this.apps.push(app)

@@ -1,112 +1,18 @@
 // Seeded faults against locks, duties and schedules. SKEIN_SEEDS=500 runs more seeds.
 import t from 'tap'
-import { pick } from '../../lib/base/random.js'
 import { openHarness } from '../store/harness.js'
 import { type Act, idleSince, runWorkload, violations } from './history.js'
 import { SimCluster } from './sim-cluster.js'
+import { playFaults } from './sim-faults.js'
 
 async function simulate(seed: number, rate?: number) {
   const cluster = await SimCluster.open(seed)
-  const { random, processes, harness } = cluster
   const history: Act[] = []
-  const ids = ['a', 'b', 'c', 'd']
-  const unborn = ['e', 'f', 'g', 'h']
-  const start = (id: string): void => {
-    const { app, clock } = cluster.start(id, rate ?? 0.97 + random() * 0.06)
-    const { signal: stopped } = new AbortController()
-    void runWorkload(app, { clock, stopped, leaseMs: 2_000, nowMs: () => cluster.nowMs, record: (act) => history.push(act) })
-  }
-  const add = (): void => {
-    const id = unborn.shift() as string
-    ids.push(id)
-    start(id)
-  }
-  /** The node leaves for good, and its name can be given to a later process. */
-  const remove = (id: string): void => {
-    ids.splice(ids.indexOf(id), 1)
-    processes.get(id)?.kill()
-    processes.delete(id)
-    unborn.push(id)
-  }
-  let term = 0
-  const elect = (): (() => void) => {
-    const [old, next] = [cluster.leader, pick(random, ids)]
-    cluster.elect()
-    term++
-    for (const [id, each] of processes) if (each.stuckWith === undefined) each.leadsIn(id === next ? term : undefined)
-    return () => void old.keeper.stop()
-  }
-  /** Each fault returns its repair. */
-  const faults = (id: string, victim = processes.get(id)!): (() => () => unknown)[] => [
-    () => {
-      victim.kill()
-      return () => start(id)
-    },
-    () => {
-      const stopped = victim.coordinator.stop().then(() => victim.kill())
-      return () => cluster.settle(stopped).then(() => start(id))
-    },
-    () => {
-      victim.kill()
-      return () => {
-        remove(id)
-        add()
-      }
-    },
-    () => {
-      const stopped = victim.coordinator.stop()
-      return async () => {
-        await cluster.settle(stopped)
-        remove(id)
-        if (ids.length < 2) add()
-      }
-    },
-    () => {
-      if (ids.length < 6) add()
-      return () => undefined
-    },
-    () => {
-      victim.pause()
-      return () => victim.resume()
-    },
-    () => {
-      victim.network = 'cut'
-      return () => Object.assign(victim, { network: 'up' })
-    },
-    () => {
-      victim.network = 'rejected'
-      victim.breakLink()
-      return () => Object.assign(victim, { network: 'up' })
-    },
-    () => {
-      victim.stuckWith = cluster.leader
-      const stopOld = elect()
-      return () => {
-        stopOld()
-        victim.stuckWith = undefined
-        victim.leadsIn(undefined)
-      }
-    },
-    () => {
-      const clock = random() < 0.5 ? cluster : victim
-      clock.wallShiftMs = pick(random, [-20_000, -3_000, 3_000, 86_400_000])!
-      return () => Object.assign(clock, { wallShiftMs: 0 })
-    },
-  ]
-  for (const id of ids) start(id)
-  elect()()
-  cluster.lossRate = 0.03
-  for (let round = 0; round < 12; round++) {
-    await cluster.run(random() * 2_000)
-    const victims = new Set([pick(random, ids)!, pick(random, ids)!])
-    const repairs = [...victims].map((id) => pick(random, faults(id))!())
-    await cluster.run(random() * 5_000)
-    for (const repair of repairs) await repair()
-  }
-  cluster.lossRate = 0
-  elect()()
+  const { signal: stopped } = new AbortController()
+  const recorder = { stopped, leaseMs: 2_000, nowMs: () => cluster.nowMs, record: (act: Act) => void history.push(act) }
+  await playFaults(cluster, ({ app, clock }) => runWorkload(app, { ...recorder, clock }), rate)
   await cluster.run(10_000)
-  return { history, harness, idle: idleSince(history, cluster.nowMs - 2_000) }
+  return { history, harness: cluster.harness, idle: idleSince(history, cluster.nowMs - 2_000) }
 }
 
 t.setTimeout(600_000)

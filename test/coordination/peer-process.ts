@@ -7,7 +7,9 @@ import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { everybody, LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
+import { createQueue } from '../../lib/queue/index.js'
 import { type Act, runWorkload } from './history.js'
+import { counterPrefix, type JobAct, runJobs, type Tally } from './job-history.js'
 
 process.on('disconnect', () => process.exit())
 const faults = new LinkFaults()
@@ -21,7 +23,9 @@ const network = {
 const peer = await createPeerOver(network, { ...JSON.parse(process.argv[2]!), logger: silentLogger })
 const stopped = new AbortController()
 // The write is synchronous, so a kill loses nothing. All processes of a machine share the monotonic clock.
-const record = (act: Act): void => void writeSync(1, `${JSON.stringify(act)}\n`)
+const record = (act: Act | JobAct): void => void writeSync(1, `${JSON.stringify(act)}\n`)
+
+const noMoreJobs = new AbortController()
 
 const commands = {
   status: () => peer.status(),
@@ -33,6 +37,13 @@ const commands = {
   },
   compete: (leaseMs: number) =>
     void runWorkload(peer, { clock: systemClock, leaseMs, stopped: stopped.signal, nowMs: systemClock.now, record }),
+  runJobs(leaseMs: number) {
+    const recorder = { clock: systemClock, leaseMs, stopped: noMoreJobs.signal, nowMs: systemClock.now, record }
+    void runJobs(createQueue(peer, 'jobs'), { ...recorder, self: String(process.pid) })
+  },
+  addNoMoreJobs: () => noMoreJobs.abort(),
+  /** Null while a job is unfinished, or was added during the count. */
+  tally: () => tally().catch(() => null),
   /** Records when the work begins. */
   offer({ name, leaseMs }: { readonly name: string; readonly leaseMs: number }) {
     const work = ({ node, fence }: Turn) => record({ type: 'begin', name, node, fence: Number(fence), atMs: systemClock.now() })
@@ -47,6 +58,21 @@ const commands = {
     stopped.abort()
     return peer.leave()
   },
+}
+
+async function tally(): Promise<Tally | null> {
+  const { counts, totals } = await peer.queues.get('jobs')
+  if (counts.completed + counts.dead < totals.added) return null
+  const [counters, completed]: [Record<string, number>, string[]] = [{}, []]
+  for await (const { key, value } of peer.kv.list(counterPrefix))
+    counters[key.slice(counterPrefix.length)] = Number(Buffer.from(value))
+  let after: string | undefined
+  do {
+    const page = await peer.queues.jobs('jobs', { state: 'completed', limit: 500, after })
+    completed.push(...page.items.map(({ id }) => id))
+    after = page.next
+  } while (after !== undefined)
+  return (await peer.queues.get('jobs')).totals.added === totals.added ? { counters, completed } : null
 }
 
 export type Commands = typeof commands

@@ -1,20 +1,22 @@
-// The real coordinators, verbs, lease keeper and store in virtual time. Raft is reduced to one log and a changing leader.
+// The real coordinators, verbs, keepers and store in virtual time. Raft is reduced to one log and a changing leader.
 
 import { setImmediate } from 'node:timers/promises'
 import { whenAborted } from '../../lib/base/abort.js'
 import type { Clock } from '../../lib/base/clock.js'
 import { deferred } from '../../lib/base/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
+import { silentLogger } from '../../lib/base/logger.js'
 import { pause } from '../../lib/base/pause.js'
 import { type Random, seededRandom } from '../../lib/base/random.js'
 import type { CallHead } from '../../lib/contract/call.js'
-import type { ControlCaller } from '../../lib/contract/control.js'
-import type { Grant, leaseVerbs } from '../../lib/contract/leases.js'
+import type { ControlCaller, StreamVerb } from '../../lib/contract/control.js'
 import { readParams } from '../../lib/contract/read-params.js'
 import { Coordinator } from '../../lib/coordination/index.js'
 import { leaseHandlers } from '../../lib/manager/control/leases.js'
+import { queueHandlers } from '../../lib/manager/control/queues.js'
 import { writerOf } from '../../lib/manager/control/writer.js'
 import { LeaseKeeper } from '../../lib/manager/leases/lease-keeper.js'
+import { QueueKeeper } from '../../lib/manager/queues/queue-keeper.js'
 import type { Store } from '../../lib/store/store.js'
 import { found, type Harness, node, openHarness } from '../store/harness.js'
 
@@ -24,7 +26,8 @@ const linkLost = new SkeinError('ERR_SKEIN_LINK_LOST', 'link lost', { node: 'lea
 
 interface Leader {
   readonly keeper: LeaseKeeper
-  readonly verbs: ReturnType<typeof leaseHandlers>
+  readonly verbs: ReturnType<typeof leaseHandlers> & ReturnType<typeof queueHandlers>
+  stop(): void
 }
 
 export class SimCluster {
@@ -64,13 +67,31 @@ export class SimCluster {
       if (this.leader.keeper !== keeper) throw notLeader
     }
     const submit: Store['submit'] = (ops, o) => confirm().then(() => real.submit(ops, o))
-    const store = { view: () => real.view(), submit }
+    const store = { view: () => real.view(), submit, time: real.time } as Store
     const dial = async (address: string) => this.processes.get(address.slice(0, -2))?.dialFinding ?? 'refused'
     const keeper = new LeaseKeeper({ store, clock, confirm, dial })
+    const queues = new QueueKeeper({ store, clock, logger: silentLogger })
     keeper.start()
-    const verbs = leaseHandlers({ store, clock, dial, electionMs: 1_000, leaseKeeper: () => keeper }, writerOf(store as Store))
-    this.leader = { keeper, verbs }
+    queues.start()
+    const verbs = leaseHandlers({ store, clock, dial, electionMs: 1_000, leaseKeeper: () => keeper }, writerOf(store))
+    const ofQueues = queueHandlers({
+      store,
+      leaderWaitMs: 0,
+      leading: () => true,
+      linearizable: confirm,
+      queueKeeper: () => queues,
+    })
+    const stop = (): void => void Promise.all([keeper.stop(), queues.stop()])
+    this.leader = { keeper, verbs: { ...verbs, ...ofQueues }, stop }
     return this.leader
+  }
+
+  /** The managers stop, and start again from a snapshot. Elect a leader afterwards. */
+  async restart(): Promise<void> {
+    const { store } = this.harness
+    this.leader.stop()
+    await this.run(1_000)
+    await store.restore(store.snapshot(), { index: store.appliedIndex })
   }
 
   /** @param rate The speed of the process's clock. */
@@ -190,7 +211,7 @@ export class SimProcess {
     return this.network === 'up' || this.network === 'nat'
   }
 
-  #call(verb: Exclude<keyof typeof leaseVerbs, 'lease'>, params: unknown, head: CallHead): Promise<unknown> {
+  #call(verb: Exclude<keyof Leader['verbs'], StreamVerb>, params: unknown, head: CallHead): Promise<unknown> {
     const { random, lossRate, harness } = this.#cluster
     const result = deferred<unknown>()
     const cancel = this.clock.after(this.answerMs, () => result.reject(this.silence))
@@ -211,13 +232,14 @@ export class SimProcess {
     return result.promise
   }
 
-  async *#stream(_verb: 'lease', { lease }: { lease: string }, signal: AbortSignal): AsyncGenerator<Grant> {
+  async *#stream(verb: 'lease' | 'queues.follow', params: never, signal: AbortSignal): AsyncGenerator<unknown> {
     if (!this.#isConnected) throw linkLost
     const [{ signal: link }, ended] = [this.#link, new AbortController()]
     const unlisten = [whenAborted(link, () => ended.abort()), whenAborted(signal, () => this.#isConnected && ended.abort())]
-    for await (const grant of (this.stuckWith ?? this.#cluster.leader).keeper.follow(lease, 'default', ended.signal)) {
+    const context = { namespace: 'default', signal: ended.signal } as never
+    for await (const item of (this.stuckWith ?? this.#cluster.leader).verbs[verb](params, context)) {
       await pause(this.clock, stepMs)
-      if (this.#isConnected) yield grant
+      if (this.#isConnected) yield item
     }
     for (const each of unlisten) each()
     await pause(this.clock, stepMs)
