@@ -149,3 +149,20 @@ t.test('a task that started early after failed pulls passes no delay on to its r
 t.test('a service grows, sleeps and is woken, also by a new leader', async (t) => {
   for (const year of ['autoscale', 'autoscale + 5s power-cut leader 20s']) t.equal(await promiseBrokenBy(year), undefined, year)
 })
+
+t.test(
+  'jobs outlast a lost leader and return from a backup, and a leader that drops them breaks the promise of data',
+  async (t) => {
+    t.equal(await promiseBrokenBy('power-cut leader 20s; backup; restore', 5), undefined)
+    const { submit } = Store.prototype
+    t.teardown(() => Object.assign(Store.prototype, { submit }))
+    Store.prototype.submit = function (this: Store, ops, o) {
+      return submit.call(
+        this,
+        ops.map((op) => (op.op === 'queue.add' ? { ...op, jobs: op.jobs.slice(1) } : op)),
+        o,
+      )
+    }
+    t.equal(await promiseBrokenBy('run-job', 5), 'data')
+  },
+)

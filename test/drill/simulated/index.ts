@@ -7,6 +7,7 @@ import { clusterKeys, found } from './founding.js'
 import type { Broken } from './judge.js'
 import { watchCandour } from './judge-candour.js'
 import { clusterUnrest, judgeEnd } from './judge-rest.js'
+import { Mailroom } from './mailroom.js'
 import { Operator } from './operator.js'
 import { firstFiles, loadShop } from './shop.js'
 import { withCollectableSignals } from './signals.js'
@@ -25,7 +26,7 @@ const inTurn = limited(1)
 
 /** The same seed and steps give the same story. Without `steps`, the seed draws them. */
 export function simulate({ seed, steps = yearOf(seed) }: { seed: number; steps?: readonly Step[] }): Promise<Played> {
-  return inTurn(() => withCollectableSignals(() => playInWorld(new World(seed), steps)))
+  return inTurn(() => withCollectableSignals(() => playInWorld(new World(seed), steps, seed % 5 === 0)))
 }
 
 /** The shortest list, with the simplest actions, that breaks the same promise with this seed. */
@@ -43,7 +44,7 @@ export function yearOf(seed: number): readonly Step[] {
   return Array.from({ length: seed % 10 === 0 ? 8 : 2 + (seed % 3) }, () => year.next().value)
 }
 
-async function playInWorld(world: World, steps: readonly Step[]): Promise<Played> {
+async function playInWorld(world: World, steps: readonly Step[], hasJobs: boolean): Promise<Played> {
   const { time, judge } = world
   await loadShop()
   const [keys, ...spareKeys] = await clusterKeys(steps.length + 1)
@@ -52,7 +53,11 @@ async function playInWorld(world: World, steps: readonly Step[]): Promise<Played
   try {
     if (keys !== undefined) found(world, keys)
     const operator = new Operator(world, spareKeys)
-    const played = Promise.race([playYear(operator, steps), operator.attend(), watchCandour(world, operator.terminal.cluster)])
+    const played = Promise.race([
+      playYear(operator, steps, hasJobs),
+      operator.attend(),
+      watchCandour(world, operator.terminal.cluster),
+    ])
     const ended = Promise.race([judge.broken.promise, played.then(() => undefined)])
     const broken = await time.run(ended).catch((error: unknown) => {
       escaped(error)
@@ -64,7 +69,8 @@ async function playInWorld(world: World, steps: readonly Step[]): Promise<Played
   }
 }
 
-async function playYear(operator: Operator, steps: readonly Step[]): Promise<void> {
+/** @param hasJobs A worker's renewals make a year slower, so only some years have one. */
+async function playYear(operator: Operator, steps: readonly Step[], hasJobs: boolean): Promise<void> {
   const { world } = operator
   for (const host of world.hosts) {
     if (steps[0]?.action.kind === 'upgrade') host.release = 'previous'
@@ -74,6 +80,8 @@ async function playYear(operator: Operator, steps: readonly Step[]): Promise<voi
   await operator.deploy(firstFiles)
   await backUp(operator)
   world.time.clock.every(1_000, () => world.judge.look())
-  for (const step of steps) await operator.play(step)
+  const mailroom = hasJobs ? new Mailroom(operator) : undefined
+  for (const step of steps) await (mailroom?.during(() => operator.play(step)) ?? operator.play(step))
+  await mailroom?.stop()
   await judgeEnd(world, operator)
 }

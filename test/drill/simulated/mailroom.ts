@@ -1,0 +1,82 @@
+/** An app beside the shop runs jobs through every step. Each completion commits a counter. */
+import { pause } from '../../../lib/base/pause.js'
+import { Coordinator } from '../../../lib/coordination/index.js'
+import { createQueue, type Queue } from '../../../lib/queue/index.js'
+import type { Operator } from './operator.js'
+
+const groups = ['a', 'b']
+const jobsPerStep = 8
+/** Four jobs of a group in a row outlast the latest second fault of a step. */
+const jobMs = 3_000
+
+export class Mailroom {
+  readonly #operator: Operator
+  readonly #app: Coordinator
+  readonly #queue: Queue<number>
+  /** The attempt that last began in each group. */
+  readonly #running = new Map<string | undefined, { readonly place: number; readonly signal: AbortSignal; isOver: boolean }>()
+  #isWorking = false
+  #places = 0
+
+  constructor(operator: Operator) {
+    const [{ caller, cluster }, { clock, random }] = [operator.terminal, operator.world.time]
+    this.#operator = operator
+    this.#app = new Coordinator({ caller, clock, random, logger: { warn: () => undefined }, self: () => ({ node: 'mailroom' }) })
+    this.#queue = createQueue({ duties: this.#app.api.duties, queues: cluster.queues }, 'mail')
+  }
+
+  /** Adds jobs, plays the step while they run, and judges them. */
+  async during(play: () => Promise<void>): Promise<void> {
+    const [operator, { world }] = [this.#operator, this.#operator]
+    if (world.hosts.some(({ release }) => release === 'previous')) return await play()
+    this.#startWork()
+    const restoresLeft = operator.spareKeys.length
+    const jobs = Array.from({ length: jobsPerStep }, (_, at) => {
+      const place = ++this.#places
+      return { id: `mail${place}`, data: place, group: groups[at % groups.length], attemptsMax: 10 }
+    })
+    await operator.until(() => this.#queue.addMany(jobs).then(() => undefined, String))
+    await play()
+    await operator.until(() => this.#unrest().catch(String))
+    // A restore loses what came after its backup.
+    if (operator.spareKeys.length < restoresLeft) return
+    for (const { id } of jobs)
+      if ((await this.#queue.get(id))?.state !== 'completed') world.judge.breaks('data', `the acknowledged job ${id} is lost`)
+  }
+
+  stop(): Promise<void> {
+    return this.#app.stop()
+  }
+
+  async #unrest(): Promise<string | undefined> {
+    const { world, terminal } = this.#operator
+    const { counts } = await this.#queue.status()
+    if (counts.waiting + counts.delayed + counts.blocked + counts.active > 0) return `jobs are left: ${JSON.stringify(counts)}`
+    const sent = Number((await terminal.cluster.kv.getText('mail/sent')) ?? 0)
+    if (sent !== counts.completed)
+      world.judge.breaks('data', `${counts.completed} jobs are completed, and the counter is ${sent}`)
+    return undefined
+  }
+
+  #startWork(): void {
+    if (this.#isWorking) return
+    this.#isWorking = true
+    const { world, spareKeys } = this.#operator
+    const restoresLeft = spareKeys.length
+    this.#queue.work(
+      async ({ id, data: place, group, signal, commit }) => {
+        const [last, own] = [this.#running.get(group), { place, signal, isOver: false }]
+        // After a restore, the jobs of the backup run again.
+        if (last !== undefined && spareKeys.length === restoresLeft) {
+          if (!last.isOver && !last.signal.aborted) world.judge.breaks('data', `the job ${id} began beside another of its group`)
+          if (place < last.place) world.judge.breaks('data', `the job ${id} began after a later job of its group`)
+        }
+        this.#running.set(group, own)
+        await pause(world.time.clock, jobMs, signal)
+        own.isOver = true
+        commit([], [{ key: 'mail/sent', increment: 1 }])
+      },
+      { concurrency: 4 },
+    )
+  }
+}
