@@ -188,7 +188,7 @@ export {
   type UnitLogLine,
 } from './drivers/index.js'
 export type { KeyRole } from './model/access-key.js'
-export type { Autoscale, AutoscaleMetric, ScalingObstacle } from './model/autoscale.js'
+export type { Autoscale, AutoscaleMetric, AutoscaleQueue, ScalingObstacle } from './model/autoscale.js'
 export type { CanaryPolicy, RequestCount, VersionCounts } from './model/canary.js'
 export type { DashboardOptions } from './model/dashboard-options.js'
 export type { HealthCheck, ReadyCheck } from './model/health.js'

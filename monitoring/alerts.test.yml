@@ -168,3 +168,23 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, host: old.test }
             exp_annotations: { summary: "The certificate of old.test has a problem. See `skein certificate ls`." }
+  # The jobs of a paused queue are meant to wait.
+  - interval: 1m
+    input_series:
+      - { series: 'skein_queue_jobs{instance="a", queue="mail", state="dead"}', values: 2x30 }
+      - { series: 'skein_queue_jobs{instance="a", queue="held", state="waiting"}', values: 9x30 }
+      - { series: 'skein_queue_oldest_waiting_seconds{instance="a", queue="mail"}', values: 0+60x30 }
+      - { series: 'skein_queue_oldest_waiting_seconds{instance="a", queue="held"}', values: 0+60x30 }
+      - { series: 'skein_queue_paused{instance="a", queue="mail"}', values: 0x30 }
+      - { series: 'skein_queue_paused{instance="a", queue="held"}', values: 1x30 }
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: SkeinQueueDeadJobs
+        exp_alerts:
+          - exp_labels: { severity: warning, queue: mail }
+            exp_annotations: { summary: "Queue mail has dead jobs. See `skein queue ls`." }
+      - eval_time: 20m
+        alertname: SkeinQueueBehind
+        exp_alerts:
+          - exp_labels: { severity: warning, queue: mail }
+            exp_annotations: { summary: "Queue mail has a job that has waited for ten minutes. See `skein queue ls`." }

@@ -98,6 +98,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Duty {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.duty }} has failed since it last worked. See `skein duty ls`."
+      - alert: SkeinQueueDeadJobs
+        expr: max without (instance, state) (skein_queue_jobs{state="dead"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Queue {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.queue }} has dead jobs. See `skein queue ls`."
+      - alert: SkeinQueueBehind
+        expr: max without (instance) (skein_queue_oldest_waiting_seconds unless skein_queue_paused == 1) > 600
+        labels: { severity: warning }
+        annotations:
+          summary: "Queue {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.queue }} has a job that has waited for ten minutes. See `skein queue ls`."
       - alert: SkeinCertificateProblem
         expr: max without (instance) (skein_route_certificate_ok) == 0
         for: 15m

@@ -23,6 +23,7 @@ import { addNamespaceCommands } from './commands/namespace.js'
 import { addNetworkCommands } from './commands/network.js'
 import { addNodeCommands } from './commands/node.js'
 import { addPayloadCommands } from './commands/payload.js'
+import { addQueueCommands } from './commands/queue.js'
 import { addRaftCommands } from './commands/raft.js'
 import { addRegistryCommands } from './commands/registry.js'
 import { addRolloutCommands } from './commands/rollout.js'
@@ -63,6 +64,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   addPayloadCommands(program, act)
   addNetworkCommands(program, act)
   addDutyCommands(program, act)
+  addQueueCommands(program, act)
   addWhyCommand(program, act)
   addCertificateCommands(program, act)
   addVolumeCommands(program, act)

@@ -1,5 +1,5 @@
 /** Reads `x-skein-autoscale`. */
-import type { Autoscale, AutoscaleMetric } from '../model/autoscale.js'
+import type { Autoscale, AutoscaleMetric, AutoscaleQueue } from '../model/autoscale.js'
 import { type Field, readCount, readDuration, readText, wrong } from './fields.js'
 import { type Findings, refuse } from './notes.js'
 import { defined, mapOf, type Reader, readScalar } from './readers.js'
@@ -15,6 +15,8 @@ const readPercent = numberOf(/^\d{1,9}(?:\.\d{1,9})?%?$/, 'a percentage of the r
 
 const readMetricKeys = mapOf({ name: readText, target: readAmount, path: readText, port: readScalar })
 
+const readQueueKeys = mapOf({ name: readText, target: readAmount })
+
 const readKeys = mapOf({
   min: readCount,
   max: readCount,
@@ -23,6 +25,7 @@ const readKeys = mapOf({
   requests_per_second: readAmount,
   rps: readAmount,
   metric: readMetric,
+  queue: readQueue,
   down_after: readDuration,
   wake_timeout: readDuration,
 })
@@ -42,6 +45,15 @@ export function readAutoscale(field: Field, findings: Findings): Autoscale | und
   if (findings.problems.length > before) return undefined
   if (max === undefined) return refuse(field, 'missing `max`, the most replicas', findings)
   return { min, max, ...rest, ...defined({ requestsPerSecond, downAfterMs, wakeTimeoutMs }) }
+}
+
+/** A name alone takes the default target. */
+function readQueue(field: Field, findings: Findings): AutoscaleQueue | undefined {
+  const before = findings.problems.length
+  const { name, target } =
+    field.source.kind === 'scalar' ? { name: readText(field, findings), target: undefined } : readQueueKeys(field, findings)
+  if (findings.problems.length > before) return undefined
+  return name === undefined ? refuse(field, 'missing `name`', findings) : { name, ...defined({ target }) }
 }
 
 function readMetric(field: Field, findings: Findings): AutoscaleMetric | undefined {

@@ -20,6 +20,7 @@ export interface Problem {
     | 'autoscale'
     | 'job'
     | 'duty'
+    | 'queue'
     | 'certificate'
     | 'volume'
     | 'copies'

@@ -3,7 +3,7 @@ import { SkeinError } from '../base/errors.js'
 
 /** Every target is for one replica. With several targets, the one that asks for the most replicas wins. */
 export interface Autoscale {
-  /** The fewest replicas. With 0, an idle service sleeps, and the next request or connection wakes it. */
+  /** The fewest replicas. With 0, an idle service sleeps, and the next request, connection or job wakes it. */
   readonly min: number
   /** The most replicas, from 1. */
   readonly max: number
@@ -15,6 +15,8 @@ export interface Autoscale {
   readonly requestsPerSecond?: number
   /** A Prometheus gauge that each task reports. */
   readonly metric?: AutoscaleMetric
+  /** The jobs of a queue, which the service's tasks run. */
+  readonly queue?: AutoscaleQueue
   /** Milliseconds for which the load must stay low before the service shrinks or sleeps. Default 300,000. */
   readonly downAfterMs?: number
   /** With `min: 0`: milliseconds that a request or connection waits for a replica. Default 60,000. */
@@ -32,7 +34,14 @@ export interface AutoscaleMetric {
   readonly port?: number | string
 }
 
-export const autoscaleDefaults = { downAfterMs: 300_000, wakeTimeoutMs: 60_000, metricPath: '/metrics' } as const
+export interface AutoscaleQueue {
+  /** A queue in the service's namespace. */
+  readonly name: string
+  /** The waiting and active jobs for each replica. Default 10. */
+  readonly target?: number
+}
+
+export const autoscaleDefaults = { downAfterMs: 300_000, wakeTimeoutMs: 60_000, metricPath: '/metrics', queueTarget: 10 } as const
 
 /** The proxy ends a request after five minutes without a byte, so a longer wait would have no effect. */
 export const wakeTimeoutMsMax = 300_000
@@ -76,8 +85,13 @@ export function needsProxy({ min, requestsPerSecond }: Autoscale): boolean {
   return min === 0 || requestsPerSecond !== undefined
 }
 
-export function hasTarget({ cpu, memory, requestsPerSecond, metric }: Autoscale): boolean {
-  return (cpu ?? memory ?? requestsPerSecond ?? metric) !== undefined
+/** True if only its queue gives the service work, so that no proxy has to wake it or to confirm that it is idle. */
+export function hasOnlyJobs({ queue, requestsPerSecond }: Autoscale, ports: readonly unknown[] = []): boolean {
+  return queue !== undefined && requestsPerSecond === undefined && ports.length === 0
+}
+
+export function hasTarget({ cpu, memory, requestsPerSecond, metric, queue }: Autoscale): boolean {
+  return (cpu ?? memory ?? requestsPerSecond ?? metric ?? queue) !== undefined
 }
 
 /** The refusal of a scale by hand. */

@@ -1,6 +1,6 @@
 /** Validates `autoscale` against the rest of a spec. */
 
-import { type Autoscale, type AutoscaleMetric, hasTarget, needsProxy } from './autoscale.js'
+import { type Autoscale, type AutoscaleMetric, hasOnlyJobs, hasTarget, needsProxy } from './autoscale.js'
 import { modeName } from './mode.js'
 import { hasOwnAddress, isReachable } from './port.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
@@ -27,10 +27,10 @@ export function checkAutoscale({ autoscale, mode, availability }: ServiceSpec, r
       'is a percentage of the memory reservation, and there is none; set task.resources.reserve.memoryBytes (--reserve-memory)',
       memory,
     )
-  if (needsProxy(autoscale)) refuseUnproxied(autoscale, resolved)
+  if (needsProxy(autoscale) && !hasOnlyJobs(autoscale, resolved.ports)) refuseUnproxied(autoscale, resolved)
   if (max > 1) refuseSharedData(resolved)
   if (min > 0 && max > min && !hasTarget(autoscale))
-    throw invalid('autoscale', 'has no target; add cpu, memory, requestsPerSecond (--rps) or metric', undefined)
+    throw invalid('autoscale', 'has no target; add cpu, memory, requestsPerSecond (--rps), queue or metric', undefined)
   if (metric !== undefined) refuseUnreadable(metric, resolved)
   refuseBudget(autoscale, availability?.minRunning ?? 0)
 }

@@ -54,6 +54,12 @@ export interface Quota {
   readonly locks?: number
   /** Names of singletons and schedules. The history of unused names fills the rest. */
   readonly duties?: number
+  /** Queues that have a job or a setting. */
+  readonly queues?: number
+  /** The jobs of all queues. Completed jobs make room. */
+  readonly queueJobs?: number
+  /** Those jobs with their data, results and errors. */
+  readonly queueBytes?: number
   /** State machines. */
   readonly machines?: number
   /** The checkpoints of all state machines, with the commands since. */

@@ -5,7 +5,7 @@
  * Rules that relate several fields are in `resolve-service`.
  */
 
-import { type Autoscale, type AutoscaleMetric, autoscaleDefaults, wakeTimeoutMsMax } from './autoscale.js'
+import { type Autoscale, type AutoscaleMetric, type AutoscaleQueue, autoscaleDefaults, wakeTimeoutMsMax } from './autoscale.js'
 import { blobDigestForm, blobDigestWords } from './blob.js'
 import { type CanaryPolicy, canaryDefaults } from './canary.js'
 import type { ContainerSettings } from './container.js'
@@ -442,6 +442,17 @@ const metric = {
   port: { level: 5, change: 'keep', tenant: true, schema: probedPort },
 } as const satisfies Table<AutoscaleMetric>
 
+const queue = {
+  name: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: text(/^\P{Cc}{1,256}$/u, 'the name of a queue') },
+  target: {
+    level: 5,
+    change: 'keep',
+    tenant: true,
+    schema: number(0.001, 1_000_000, 'jobs for each replica'),
+    default: autoscaleDefaults.queueTarget,
+  },
+} as const satisfies Table<AutoscaleQueue>
+
 const autoscale = {
   min: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: wholeNumber(0, replicasMax, 'the fewest replicas') },
   max: { level: 5, change: 'keep', tenant: true, isRequired: true, schema: wholeNumber(1, replicasMax, 'the most replicas') },
@@ -449,6 +460,7 @@ const autoscale = {
   memory: { level: 5, change: 'keep', tenant: true, schema: number(1, 10_000, 'percent of the reserved memory, such as 70') },
   requestsPerSecond: { level: 5, change: 'keep', tenant: true, schema: number(0.001, 10_000_000, 'for each replica') },
   metric: { level: 5, change: 'keep', tenant: true, fields: metric },
+  queue: { level: 5, change: 'keep', tenant: true, fields: queue },
   downAfterMs: {
     level: 5,
     change: 'keep',

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { parse } from 'yaml'
+import { createQueue } from '../../lib/queue/index.js'
 import { freshDir, startPeer } from '../cluster/support.js'
 import { eventually } from '../support/engine.js'
 import { deploy, unusedPort } from '../support/reach.js'
@@ -50,6 +51,7 @@ await first.namespace('shop').services.create({ name: 'bad', task: { command: ['
 await first.services.create({ name: 'yearly', task: { command: ['true'] }, mode: { job: {}, schedule: { cron: '0 0 1 1 *' } } })
 await first.services.create({ name: 'loop', task: { command: ['false'] }, restart: { delayMs: 100, attemptsMax: 2 } })
 first.singleton('a/b "c"', () => Promise.reject(new Error('the bucket is gone')))
+await createQueue(first, 'mail').add('hello')
 await first.secrets.create({ name: 'pem', data: selfSigned('DNS:safe.test') })
 await deploy(first, {
   name: 'web',

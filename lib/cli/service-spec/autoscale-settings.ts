@@ -24,6 +24,8 @@ export const autoscaleSettings: readonly ValueSetting[] = [
   value('rps <n>', 'requestsPerSecond', 'requests a second for each replica', { ...asAmount, none: ['0', ''] }),
   value('cpu <percent>', 'cpu', 'use of the reserved CPUs by each replica', asPercent),
   value('memory <percent>', 'memory', 'use of the reserved memory by each replica', asPercent),
+  value('queue <name>', 'queue.name', 'a queue whose jobs the tasks run', { ...asOptionalText, removes: 'autoscale.queue' }),
+  value('queue-target <n>', 'queue.target', 'its waiting and active jobs for each replica', { ...asAmount, fallback: '10' }),
   value('metric <name>', 'metric.name', 'a Prometheus gauge of each task', { ...asOptionalText, removes: 'autoscale.metric' }),
   value('metric-target <n>', 'metric.target', 'the value of that gauge for each replica', asAmount),
   value('metric-path <path>', 'metric.path', 'where a task serves the gauge', { ...asOptionalText, fallback: '/metrics' }),

@@ -3,7 +3,7 @@ import { deferred } from '../../base/deferred.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
-import { autoscaleDefaults } from '../../model/autoscale.js'
+import { autoscaleDefaults, hasOnlyJobs } from '../../model/autoscale.js'
 import type { Service } from '../../model/service.js'
 import { countOp, decideCount, type History, scalableOf, whyNoWaking } from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
@@ -94,6 +94,8 @@ export class Autoscaler implements Keeper {
       Object.assign(followed, { history, maySleep })
       if (replicas !== scalable.count.replicas || obstacle?.text !== scalable.count.obstacle?.text)
         void this.#write(followed, countOp(service, replicas, reason, obstacle))
+      else if (maySleep && hasOnlyJobs(scalable.autoscale, view.spec(service.id, service.specVersion)?.ports))
+        void this.#write(followed, countOp(service, 0, `asleep after ${downAfterMsOf(service) / 1_000} s without a job`))
       else if (maySleep && (nowMs >= followed.askAtMs || followed.askedVersion !== service.version)) sleepy.push(service)
     }
     if (sleepy.length > 0 && !this.#isAsking) void this.#putToSleep(sleepy)
@@ -109,7 +111,7 @@ export class Autoscaler implements Keeper {
     for (const [at, service] of services.entries()) {
       const followed = this.#followed.get(service.id)
       if (followed === undefined) continue
-      const { downAfterMs = autoscaleDefaults.downAfterMs } = service.spec.autoscale ?? {}
+      const downAfterMs = downAfterMsOf(service)
       // A node that does not answer may have a client, so it counts as busy.
       const idleMs = answers.reduce((least, answer) => Math.min(least, answer.idleMs?.[at] ?? 0), downAfterMs)
       Object.assign(followed, { askAtMs: clock.now() + downAfterMs - idleMs, askedVersion: service.version })
@@ -131,4 +133,8 @@ export class Autoscaler implements Keeper {
     }
     followed.isWriting = false
   }
+}
+
+function downAfterMsOf({ spec }: Service): number {
+  return spec.autoscale?.downAfterMs ?? autoscaleDefaults.downAfterMs
 }

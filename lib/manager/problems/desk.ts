@@ -24,6 +24,8 @@ export interface DeskWorld {
   load(node: string): NodeLoad | undefined
   pendingWhy(task: Task): string | undefined
   waitsFor(task: Task): string | undefined
+  leading(): boolean
+  queueKeeper(): { workersOf(queue: string): number }
   routeCertificates(): readonly RouteCertificate[]
 }
 
@@ -131,6 +133,7 @@ export class ProblemDesk {
       load,
       waitsFor: (task) => (task.observed === 'pending' ? pendingWhy(task) : waitsFor(task)),
       requestsOf: (service) => usage.lately(service),
+      workersOf: (queue) => (this.#world.leading() ? this.#world.queueKeeper().workersOf(queue) : undefined),
       certificates: this.#certificates(),
       webhookFailure: view.webhook() && this.webhookFailure,
     })

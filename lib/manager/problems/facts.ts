@@ -25,6 +25,8 @@ export interface Facts {
   waitsFor(task: Task): string | undefined
   /** A service's requests in the last 10 to 20 s. */
   requestsOf(service: string): { readonly requests: number; readonly errors: number }
+  /** The connected workers of a queue, by its key. Only the leader knows. */
+  workersOf(queue: string): number | undefined
   readonly certificates: readonly RouteCertificate[]
   /** Why the last delivery to the webhook failed. */
   readonly webhookFailure: string | undefined

@@ -7,6 +7,7 @@ import { type Facts, type Found, joined } from './facts.js'
 import { findBlobs, findCertificates, findTransfers, findVolumes } from './of-data.js'
 import { findDuties } from './of-duties.js'
 import { findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
+import { findQueues } from './of-queues.js'
 import { findServices } from './of-services.js'
 
 export type Dated = Found & { readonly sinceMs: number }
@@ -30,6 +31,7 @@ const kindsInOrder: readonly Problem['kind'][] = [
   'autoscale',
   'job',
   'duty',
+  'queue',
   'copies',
   'host',
   'webhook',
@@ -49,6 +51,7 @@ export function findAll(facts: Facts): readonly Found[] {
     ...nodes.values(),
     ...findServices(facts, nodes),
     ...findDuties(facts),
+    ...findQueues(facts),
     ...findCertificates(facts),
     ...findTransfers(facts),
     ...findVolumes(facts),

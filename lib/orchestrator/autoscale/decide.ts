@@ -1,7 +1,7 @@
 /** Turns recommendations into a count: at once upwards, and downwards only after `downAfterMs`. Pure. */
 import { type Autoscale, type Autoscaled, autoscaleDefaults, type ScalingObstacle } from '../../model/autoscale.js'
 import type { Resources } from '../../model/resources.js'
-import { type Load, type Recommendation, recommend } from './recommend.js'
+import { type Backlog, type Load, type Recommendation, recommend } from './recommend.js'
 
 /** One service as the tables show it. */
 export interface Scalable {
@@ -9,6 +9,7 @@ export interface Scalable {
   readonly autoscale: Autoscale
   readonly count: Autoscaled
   readonly reserve: Resources
+  readonly backlog?: Backlog | undefined
   readonly running: number
   readonly isGrowing: boolean
   /** For how long the service has had its count. */
@@ -31,6 +32,7 @@ export interface History {
   readonly peaks: readonly Peak[]
   readonly replicas: number
   readonly cpuHighSinceMs: number | undefined
+  readonly jobsEnded?: number | undefined
   /** The obstacle that was found last, and since when. */
   readonly found: { readonly text: string | undefined; readonly sinceMs: number }
 }
@@ -70,7 +72,9 @@ export function decideCount(service: Scalable, load: Load, was: History | undefi
     { replicas: 0, reason: '' },
   )
   // An idle task still uses some processor and memory. Work in a gauge needs a replica, although no request comes.
-  const isQuiet = highest.replicas <= 1 && missing === undefined && !(load.metric && load.metric.total > 0)
+  const { jobs = 0, ended: jobsEnded } = service.backlog ?? {}
+  const hasJobs = jobs > 0 || jobsEnded !== (before.jobsEnded ?? jobsEnded)
+  const isQuiet = highest.replicas <= 1 && missing === undefined && !hasJobs && !(load.metric && load.metric.total > 0)
   const latest = { replicas: isQuiet ? 0 : Math.max(1, highest.replicas), reason: highest.reason, atMs: nowMs }
   const { downAfterMs = autoscaleDefaults.downAfterMs } = autoscale
   const peaks = [...before.peaks.filter((peak) => peak.replicas > latest.replicas && nowMs - peak.atMs < downAfterMs), latest]
@@ -83,6 +87,7 @@ export function decideCount(service: Scalable, load: Load, was: History | undefi
   const history = {
     ...before,
     peaks,
+    jobsEnded,
     cpuHighSinceMs,
     found: text === before.found.text ? before.found : { text, sinceMs: nowMs },
   }
@@ -103,8 +108,9 @@ function historyAt(was: History | undefined, { replicas, obstacle }: Autoscaled,
   return { peaks, replicas, found, cpuHighSinceMs: undefined }
 }
 
-function decideAsleep({ isOnTrial, whySleepless }: Scalable, history: History): Decision {
-  const reason = whySleepless ?? (isOnTrial ? 'woken to prove a new version' : '')
+function decideAsleep({ isOnTrial, whySleepless, autoscale, backlog }: Scalable, history: History): Decision {
+  const byJob = (backlog?.jobs ?? 0) > 0 ? `woken by a job in queue ${autoscale.queue?.name}` : ''
+  const reason = whySleepless ?? (isOnTrial ? 'woken to prove a new version' : byJob)
   return { replicas: reason === '' ? 0 : 1, reason, obstacle: undefined, maySleep: false, history }
 }
 

@@ -2,7 +2,7 @@
  * How many replicas the present load asks for. Pure.
  * Source: the algorithm of Kubernetes' HorizontalPodAutoscaler.
  */
-import type { Autoscale } from '../../model/autoscale.js'
+import { type Autoscale, type AutoscaleQueue, autoscaleDefaults } from '../../model/autoscale.js'
 import type { Resources } from '../../model/resources.js'
 import type { Sum, UsageRow } from '../../model/usage.js'
 
@@ -13,7 +13,17 @@ export interface Load extends Pick<UsageRow, 'cpus' | 'memoryBytes' | 'metric' |
   readonly silentNode?: string | undefined
 }
 
+/** The queue of `autoscale.queue`. */
+export interface Backlog {
+  /** Waiting and active jobs. */
+  readonly jobs: number
+  /** Changes with every attempt that ends. It reveals the jobs that came and went between two decisions. */
+  readonly ended: number
+  readonly concurrencyMax: number | undefined
+}
+
 export interface Situation {
+  readonly backlog?: Backlog | undefined
   readonly autoscale: Autoscale
   readonly reserve: Resources
   readonly replicas: number
@@ -24,7 +34,7 @@ export interface Situation {
 }
 
 export interface Recommendation {
-  readonly target: 'requestsPerSecond' | 'cpu' | 'memory' | 'metric'
+  readonly target: 'requestsPerSecond' | 'cpu' | 'memory' | 'metric' | 'queue'
   /** Not yet within `min` and `max`. */
   readonly replicas: number
   /** The figure and its target. */
@@ -42,6 +52,8 @@ export function recommend(situation: Situation, load: Load): readonly Recommenda
   const { requestsPerSecond, cpu, memory, metric } = autoscale
   const found: Recommendation[] = []
   if (requestsPerSecond !== undefined) found.push(byRequests(situation, load, requestsPerSecond))
+  if (autoscale.queue !== undefined && situation.backlog !== undefined)
+    found.push(byJobs(replicas, situation.backlog, autoscale.queue))
   if (cpu !== undefined) {
     const sum = inPercent(load.cpus, reserve.cpuNanos / 1e9)
     found.push(byTasks(situation, sum, { target: 'cpu', words: 'CPU', value: cpu, unit: '%' }))
@@ -73,6 +85,13 @@ function byRequests({ replicas, isGrowing }: Situation, { requestsPerSecond, sil
   if (silentNode === undefined) return { target: 'requestsPerSecond', replicas: wanted, reason }
   const missing = `node ${silentNode} does not report its requests`
   return { target: 'requestsPerSecond', replicas: Math.max(wanted, replicas), reason, missing }
+}
+
+/** Replicas beyond the queue's limit of concurrency would get no job. */
+function byJobs(replicas: number, { jobs, concurrencyMax = jobs }: Backlog, queue: AutoscaleQueue): Recommendation {
+  const { name, target = autoscaleDefaults.queueTarget } = queue
+  const reason = `${jobs} ${jobs === 1 ? 'job' : 'jobs'} in queue ${name}, target ${shown(target)} for each replica`
+  return { target: 'queue', replicas: Math.min(beyondTolerance(jobs / target, replicas), concurrencyMax, jobs), reason }
 }
 
 interface Goal extends Pick<Recommendation, 'target'> {

@@ -1,17 +1,20 @@
 /** Reads a service with `autoscale` from the tables, and builds the operations that change its count. Pure. */
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { leastAwake, type ScalingObstacle } from '../../model/autoscale.js'
+import { keyIn } from '../../model/lease.js'
 import { softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import { hasEnded, isProven } from '../../model/rollout.js'
 import type { Service } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
 import { admitService } from '../../store/nouns/namespace/admit.js'
+import { backlogOf } from '../../store/nouns/queue/queries.js'
 import { withReplicas } from '../../store/nouns/service/autoscale.js'
 import type { View } from '../../store/view.js'
 import { policyOf } from '../rollout/policy.js'
 import { isNodeAway } from '../task-facts.js'
 import type { Scalable } from './decide.js'
+import type { Backlog } from './recommend.js'
 
 /** A task counts as young for this long after it began to run. */
 const youngMs = 15_000
@@ -35,6 +38,7 @@ export function scalableOf(view: View, service: Service, nowMs: number, whySleep
     autoscale,
     count,
     reserve: resolved.task.reserve,
+    backlog: autoscale.queue && backlogIn(view, keyIn(service.namespace, autoscale.queue.name)),
     running,
     countAgeMs: nowMs - count.atMs,
     isGrowing: count.hasGrown === true && nowMs - count.atMs < surgeMs,
@@ -56,6 +60,11 @@ export function scalableOf(view: View, service: Service, nowMs: number, whySleep
       }
     },
   }
+}
+
+function backlogIn({ queues }: View, key: string): Backlog {
+  const { completed = 0, failed = 0, settings } = queues.record(key) ?? {}
+  return { jobs: backlogOf(queues, key), ended: completed + failed, concurrencyMax: settings?.concurrencyMax }
 }
 
 /** The proxy of an earlier release would answer 503 for a sleeping service. */

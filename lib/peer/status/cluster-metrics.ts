@@ -9,24 +9,26 @@ import { taskStates } from '../../model/task.js'
 import type { View } from '../../store/view.js'
 import type { MetricValues } from '../../web/monitoring/prometheus.js'
 import type { Metrics } from '../types.js'
-import { workloadMetrics } from './workload-metrics.js'
+import { queueMetrics, workloadMetrics } from './workload-metrics.js'
 
 /** Well below the 10 s after which Prometheus gives a scrape up. */
 const call = { deadlineMs: 2_000 }
 
 /** The series of the whole cluster. Only the leader reports them, so that a sum over all peers counts everything once. */
 export async function leaderMetrics(cluster: Cluster, manager: Manager, clock: Clock): Promise<MetricValues> {
-  const [{ items: services }, { items: nodes }, usage, problems] = await Promise.all([
+  const [{ items: services }, { items: nodes }, usage, problems, queues] = await Promise.all([
     cluster.services.list({}, call),
     cluster.nodes.list(call),
     cluster.usage.get(call),
     cluster.problems(call).catch(() => undefined), // the other series do not depend on the list
+    cluster.queues.list(call).catch(() => undefined), // refused below level 5
   ])
   const view = manager.store.view()
   const restartsOf = (service: string): number => manager.restarts.of(service)
   return {
     ...clusterMetrics(view, services, manager.routeCertificates()),
     ...workloadMetrics({ view, wallMs: clock.wallMs(), services, nodes, usage, problems, restartsOf }),
+    ...queueMetrics(queues?.items ?? []),
   }
 }
 

@@ -1,6 +1,7 @@
-/** The series of services, jobs, duties and nodes. docs/reference/metrics.md describes each. Pure. */
+/** The series of services, jobs, duties, queues and nodes. docs/reference/metrics.md describes each. Pure. */
 import type { Node } from '../../contract/nodes.js'
 import type { ProblemList } from '../../contract/problems.js'
+import type { QueueStatus } from '../../contract/queues.js'
 import type { Service } from '../../contract/service-state.js'
 import type { ClusterUsage } from '../../contract/usage.js'
 import { type DutyRecord, nameKey } from '../../model/lease.js'
@@ -69,6 +70,26 @@ export function workloadMetrics({ view, wallMs, services, nodes, usage, problems
     }),
     ...seriesOf(['critical', 'warning'], (severity) => ({ severity }), {
       skein_problems: (severity) => problems?.items.filter((problem) => problem.severity === severity).length,
+    }),
+  }
+}
+
+export function queueMetrics(queues: readonly QueueStatus[]): MetricValues {
+  const ofQueue = (queue: QueueStatus): Labels => labelsOf(queue, { queue: queue.name })
+  return {
+    skein_queue_jobs: queues.flatMap((queue) =>
+      Object.entries(queue.counts).map(([state, value]) => ({ labels: { ...ofQueue(queue), state }, value })),
+    ),
+    ...seriesOf(queues, ofQueue, {
+      skein_queue_oldest_waiting_seconds: ({ oldestWaitingMs }) => oldestWaitingMs / 1_000,
+      skein_queue_workers: ({ workers }) => workers,
+      skein_queue_paused: ({ isPaused }) => isPaused,
+      skein_queue_size_bytes: ({ sizeBytes }) => sizeBytes,
+      skein_queue_added_jobs_total: ({ totals }) => totals.added,
+      skein_queue_completed_jobs_total: ({ totals }) => totals.completed,
+      skein_queue_dead_jobs_total: ({ totals }) => totals.dead,
+      skein_queue_failed_attempts_total: ({ totals }) => totals.failed,
+      skein_queue_lost_attempts_total: ({ totals }) => totals.lost,
     }),
   }
 }

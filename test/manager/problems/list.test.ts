@@ -19,6 +19,7 @@ function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = {}): Fa
     load: () => undefined,
     waitsFor: ({ observed }) => (observed === 'pending' ? 'no suitable node' : undefined),
     requestsOf: () => ({ requests: 0, errors: 0 }),
+    workersOf: () => undefined,
     certificates: [],
     webhookFailure: undefined,
     ...more,

@@ -64,6 +64,8 @@ export const namespaceOps = {
     const { leases } = draft.tables
     for (const lease of leases.ofTenant(name)) draft.write({ kind: 'lease', key: lease.id, record: undefined })
     for (const duty of leases.dutiesIn(name)) draft.write({ kind: 'duty', key: nameKey(duty), record: undefined })
+    // A queue without jobs has only settings.
+    for (const queue of draft.tables.queues.allIn(name)) draft.write({ kind: 'queue', key: nameKey(queue), record: undefined })
     for (const key of [...draft.tables.accessKeysIn(name)]) revokeKey(draft, key)
     forgetReleasesIn(draft, name)
     draft.write({ kind: 'network', key: id, record: undefined })

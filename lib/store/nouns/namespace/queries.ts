@@ -2,6 +2,7 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { loginPlaceOf } from '../../../model/image.js'
+import { nameKey } from '../../../model/lease.js'
 import { plainName } from '../../../model/machine.js'
 import { defaultNamespace, type InNamespace, type Namespace, namespacesLevel, type Sight } from '../../../model/namespace.js'
 import { defaultNetwork } from '../../../model/network.js'
@@ -64,6 +65,7 @@ export function contentsOf(view: View, namespace: string): Readonly<Record<strin
     networks: names(view.networksIn(namespace)).filter((name) => name !== defaultNetwork.name),
     keys: Array.from(view.keys('', undefined, namespace), ({ key }) => JSON.stringify(key)),
     'locks and duties': [...new Set(names(view.leases.claimsIn(namespace)))],
+    queues: names([...view.queues.allIn(namespace)].filter((queue) => view.queues.index(nameKey(queue)).size > 0)),
     'state machines': names(view.machines.allIn(namespace)).map(plainName),
   }
 }

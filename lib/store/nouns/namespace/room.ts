@@ -1,6 +1,7 @@
 /** Refuses a namespace more of the shared state than its quota allows, or than is left for all tenants together. Pure. */
 import { SkeinError } from '../../../base/errors.js'
 import { tenantsMachinesMax } from '../../../model/machine.js'
+import { jobsBytesMax, jobsMax } from '../../../model/queue.js'
 import type { TallyView } from '../../tally.js'
 import type { View } from '../../view.js'
 import { amountText, type Growth, refuseOverQuota } from './quotas.js'
@@ -12,6 +13,10 @@ export const tenantsMax = {
   leases: 20_000,
   locks: 20_000,
   duties: 10_000,
+  queues: 10_000,
+  // Half of the cluster's limits, so that the other half stays with `default`.
+  queueJobs: jobsMax / 2,
+  queueBytes: jobsBytesMax / 2,
   machines: tenantsMachinesMax,
   machineBytes: 1024 * 1024 * 1024,
 } as const

@@ -30,3 +30,9 @@ export function nextToDrop(queues: QueueView, key: string): { readonly job: JobR
     index.count('completed') > (settings?.keepCompleted ?? defaultKeep.keepCompleted) || index.completedBytes > completedBytesMax
   return { job, atMs: isOver ? 0 : job.atMs + (settings?.keepMs ?? defaultKeep.keepMs) }
 }
+
+/** The jobs that need a worker now. Delayed and blocked jobs count once they wait. */
+export function backlogOf(queues: QueueView, key: string): number {
+  const index = queues.index(key)
+  return index.count('active') + (queues.record(key)?.isPaused ? 0 : index.count('waiting'))
+}

@@ -1,8 +1,10 @@
 /** The operation by which the leader scales a service. Pure. */
 import { scalingObstacleKinds } from '../../../model/autoscale.js'
+import { keyIn } from '../../../model/lease.js'
 import { natural, object, oneOf, optional, string } from '../../../wire/decode.js'
 import { operation } from '../../operation.js'
 import { admitService } from '../namespace/admit.js'
+import { backlogOf } from '../queue/queries.js'
 import { withReplicas } from './autoscale.js'
 import { specKey } from './keys.js'
 
@@ -25,6 +27,9 @@ export const autoscaleOps = {
       const was = tables.service(id)
       const present = was && tables.spec(id, was.specVersion)
       if (was?.version !== version || was.autoscaled?.replicas !== from || present === undefined) return
+      // A job may have arrived since the decision.
+      const queue = was.spec.autoscale?.queue
+      if (to === 0 && from > 0 && queue !== undefined && backlogOf(tables.queues, keyIn(was.namespace, queue.name)) > 0) return
       const { obstacle: _outdated, ...count } =
         from === to ? was.autoscaled : { ...was.autoscaled, replicas: to, atMs, reason, hasGrown: from > 0 && to > from }
       const resolved = withReplicas(present, to)

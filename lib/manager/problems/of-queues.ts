@@ -1,0 +1,54 @@
+/** Finds the queues that have dead jobs, or jobs that no worker takes. Pure. */
+
+import { autoscaleDefaults } from '../../model/autoscale.js'
+import { nameKey } from '../../model/lease.js'
+import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import type { QueueRecord } from '../../model/queue.js'
+import { counted, type Facts, type Found } from './facts.js'
+
+/** Workers are absent for a shorter time during an election or a restart. */
+const absentMs = 10_000
+
+export function* findQueues(facts: Facts): Generator<Found> {
+  for (const queue of facts.view.queues.all())
+    yield* [ofDeadJobs(facts, queue), ofNoWorker(facts, queue)].filter((each) => !!each)
+}
+
+function ofDeadJobs({ view }: Facts, queue: QueueRecord): Found | undefined {
+  const index = view.queues.index(nameKey(queue))
+  const [oldest, name] = [index.first('dead'), asArgument(queue)]
+  if (oldest === undefined) return undefined
+  // A viewer reads the problems, but may not read jobs. So the entry quotes neither an id nor an error.
+  return {
+    ...about(queue, 'dead', `has ${counted(index.count('dead'), 'dead job')}`),
+    detail: 'a dead job has used up its attempts, or kept losing its worker',
+    remedy: `skein queue jobs ${name} --state dead shows the errors; then run skein queue retry ${name}, or skein queue purge ${name} --state dead`,
+    sinceMs: oldest.atMs,
+  }
+}
+
+function ofNoWorker({ view, workersOf }: Facts, queue: QueueRecord): Found | undefined {
+  const key = nameKey(queue)
+  const waiting = view.queues.index(key).count('waiting')
+  if (waiting === 0 || queue.isPaused || workersOf(key) !== 0) return undefined
+  const scaled = [...view.servicesIn(namespaceOf(queue))].find(({ spec }) => spec.autoscale?.queue?.name === queue.name)?.spec
+  const start = scaled
+    ? `check that the tasks of ${scaled.name} call work() on this queue`
+    : 'start a process that calls work() on it'
+  return {
+    ...about(queue, 'workers', 'has no worker'),
+    detail: `${counted(waiting, 'job')} ${waiting === 1 ? 'waits' : 'wait'}`,
+    remedy: `${start}; if the jobs are meant to wait, run skein queue pause ${asArgument(queue)}`,
+    graceMs: scaled ? Math.max(absentMs, scaled.autoscale?.wakeTimeoutMs ?? autoscaleDefaults.wakeTimeoutMs) : absentMs,
+  }
+}
+
+function about(queue: QueueRecord, what: string, words: string) {
+  const [scope, title] = [namespaceOf(queue), `Queue ${qualifiedName(queue, queue.name)} ${words}`]
+  return { id: `queue/${what}/${scope}/${queue.name}`, kind: 'queue', severity: 'warning', title, scope } as const
+}
+
+/** A remedy may be pasted into a shell. */
+function asArgument({ name }: QueueRecord): string {
+  return /^\w[-\w.:/]*$/.test(name) ? name : 'NAME'
+}
