@@ -1,9 +1,10 @@
-/** What an app gets from an embedded peer. Options: --only locks,takeover,kv,idle --runs N --etcd PATH --format json. */
+/** What an app gets from an embedded peer. Options: --only NAMES (see `parts`) --runs N --etcd PATH --format json. */
 import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { AppProcesses } from '../test/coordination/app-processes.js'
 import type { Commands } from './apps/app.js'
 import { type PutLoad, putsPerSecond } from './apps/loads.js'
+import { queueBacklogRows, queueIdleRows, queueLatencyRows, queueRateRows } from './apps/queues.js'
 import { takeoverRows } from './apps/takeover.js'
 import { EtcdCluster, etcdVersion } from './raft/etcd-cluster.js'
 import { EtcdTarget } from './raft/etcd-target.js'
@@ -102,13 +103,26 @@ async function idleRows(): Promise<readonly Row[]> {
   ]
 }
 
-const parts = new Map(Object.entries({ locks: lockRows, takeover: () => takeoverRows(runs), kv: kvRows, idle: idleRows }))
-const chosen = only?.split(',') ?? [...parts.keys()]
+const parts = new Map(
+  Object.entries({
+    locks: lockRows,
+    takeover: () => takeoverRows(runs),
+    kv: kvRows,
+    idle: idleRows,
+    'queue-rate': () => queueRateRows(runs),
+    'queue-latency': () => queueLatencyRows(runs),
+    'queue-backlog': () => queueBacklogRows(runs),
+    'queue-idle': () => queueIdleRows(runs),
+  }),
+)
+const named = (name: string) => (name === 'queue' ? [...parts.keys()].filter((each) => each.startsWith('queue-')) : name)
+const chosen = only?.split(',').flatMap(named) ?? [...parts.keys()]
 if (!chosen.every((name) => parts.has(name))) throw new Error(`--only ${only}: expected some of ${[...parts.keys()].join(',')}`)
 const report = { machine: machine(), rows: [] as Row[] }
 for (const name of chosen) report.rows.push(...(await rowsOrFault(name, parts.get(name)!)))
 print(report, format, [
   'Three managers with directories and default timing. The rival is a three-member etcd, called over gRPC at its leader.',
   'Locks and puts are measured warm. skein uses its public client, TLS and an encrypted log; etcd has a minimal client and no encryption.',
+  'The rival of the queue is BullMQ on one Redis with appendfsync always. One client process adds and works on either side.',
 ])
 process.exitCode = report.rows.every(({ ok }) => ok !== false) ? 0 : 1

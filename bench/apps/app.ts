@@ -2,6 +2,7 @@
 import { createServer } from 'node:http'
 import type { Peer } from '../../lib/index.js'
 import { lockTimesMs, type PutLoad, putsPerSecond } from './loads.js'
+import { hostMs } from './queue-loads.js'
 
 process.on('disconnect', () => process.exit())
 createServer((_request, response) => response.end('ok')).listen(0, '127.0.0.1')
@@ -9,12 +10,20 @@ const options = JSON.parse(process.argv[2]!)
 const published = new URL('../../npm/index.js', import.meta.url).href
 const peer: Peer = options && (await (await import(published)).createPeer(options))
 
+const jobTimesMs: number[] = []
+
 const commands = {
   status: () => peer.status(),
   address: () => peer.address,
   invite: (role: 'manager' | 'worker') => peer.invite(role),
   locks: (count: number) => lockTimesMs(peer, count),
   puts: (load: PutLoad) => putsPerSecond((key, value) => peer.kv.put(key, value), load),
+  /** Each job's data is the time at which it was added. */
+  async timeJobs(name: string) {
+    const { createQueue }: typeof import('../../lib/queue/index.js') = await import(new URL('queue.js', published).href)
+    createQueue<number>(peer, name).work(({ data }) => void jobTimesMs.push(hostMs() - data), { concurrency: 10 })
+  },
+  jobTimes: () => jobTimesMs.splice(0),
   usage() {
     const { user, system } = process.cpuUsage()
     return { cpuMs: (user + system) / 1_000, megabytes: process.memoryUsage.rss() / 1e6 }

@@ -1,5 +1,6 @@
-// The real coordinators, verbs, keepers and store in virtual time. Raft is reduced to one log and a changing leader.
+// The real coordinators, verbs, keepers of leases and queues, and store in virtual time. Raft is reduced to one log and a changing leader.
 
+import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { whenAborted } from '../../lib/base/abort.js'
 import type { Clock } from '../../lib/base/clock.js'
@@ -8,6 +9,8 @@ import { SkeinError } from '../../lib/base/errors.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { pause } from '../../lib/base/pause.js'
 import { type Random, seededRandom } from '../../lib/base/random.js'
+import { callsOver } from '../../lib/client/calls.js'
+import { queuesOver } from '../../lib/client/queues.js'
 import type { CallHead } from '../../lib/contract/call.js'
 import type { ControlCaller, StreamVerb } from '../../lib/contract/control.js'
 import { readParams } from '../../lib/contract/read-params.js'
@@ -17,6 +20,7 @@ import { queueHandlers } from '../../lib/manager/control/queues.js'
 import { writerOf } from '../../lib/manager/control/writer.js'
 import { LeaseKeeper } from '../../lib/manager/leases/lease-keeper.js'
 import { QueueKeeper } from '../../lib/manager/queues/queue-keeper.js'
+import { OptionWarnings } from '../../lib/model/option-warnings.js'
 import type { Store } from '../../lib/store/store.js'
 import { found, type Harness, node, openHarness } from '../store/harness.js'
 
@@ -157,8 +161,9 @@ export class SimProcess {
       after: timer('after'),
       every: timer('every'),
     }
+    const caller = { call: this.#call.bind(this), stream: this.#stream.bind(this) } as unknown as ControlCaller
     this.coordinator = new Coordinator({
-      caller: { call: this.#call.bind(this), stream: this.#stream.bind(this) } as unknown as ControlCaller,
+      caller,
       clock: this.clock,
       random: cluster.random,
       logger: { warn: (o, words) => this.warnings.push('error' in o ? `${words}: ${String(o.error)}` : words) },
@@ -166,7 +171,8 @@ export class SimProcess {
       mayLead: () => true,
       isRefused: async () => this.network === 'rejected',
     })
-    this.app = { id, ...this.coordinator.api, onLeader: this.coordinator.onLeader }
+    const queues = queuesOver(callsOver(caller, this.clock, new OptionWarnings(silentLogger)))
+    this.app = { id, queues, ...this.coordinator.api, onLeader: this.coordinator.onLeader }
   }
 
   get dialFinding(): 'accepting' | 'refused' | 'silent' {
@@ -235,8 +241,9 @@ export class SimProcess {
   async *#stream(verb: 'lease' | 'queues.follow', params: never, signal: AbortSignal): AsyncGenerator<unknown> {
     if (!this.#isConnected) throw linkLost
     const [{ signal: link }, ended] = [this.#link, new AbortController()]
+    setMaxListeners(0, link)
     const unlisten = [whenAborted(link, () => ended.abort()), whenAborted(signal, () => this.#isConnected && ended.abort())]
-    const context = { namespace: 'default', signal: ended.signal } as never
+    const context = { namespace: 'default', signal: ended.signal, principal: { role: 'worker' } } as never
     for await (const item of (this.stuckWith ?? this.#cluster.leader).verbs[verb](params, context)) {
       await pause(this.clock, stepMs)
       if (this.#isConnected) yield item

@@ -11,7 +11,7 @@ import { removeEach } from './remove-each.js'
 
 const rights: Readonly<Record<KeyRole, string>> = {
   viewer: 'read services, tasks, logs and events',
-  coordinator: 'use kv, locks, schedules, topics and state machines',
+  coordinator: 'use kv, locks, schedules, queues, topics and state machines',
   deployer: 'deploy, read logs, run commands in tasks, and use kv, locks and topics',
   admin: 'do everything',
 }

@@ -1,0 +1,31 @@
+/** The loads on a job queue, the same for skein and for its rival. */
+import { deferred } from '../../lib/base/deferred.js'
+
+export const inFlight = 64
+export const sample = { to: 'ada@example.com', subject: 'Welcome to the shop', template: 'welcome', user: 4_711 }
+
+export interface QueueTarget {
+  add(): Promise<unknown>
+  /** Resolves when every job that was handled is also stored as completed. */
+  settled(): Promise<unknown>
+  /** Called for each job. */
+  handle: () => unknown
+}
+
+/** Each of 64 producers waits for its answer before it adds again. The time ends when the last job is completed. */
+export async function jobsPerSecond(target: QueueTarget, count: number): Promise<number> {
+  const [handled, beganMs] = [deferred(), performance.now()]
+  let [toAdd, toHandle] = [count, count]
+  target.handle = () => --toHandle === 0 && handled.resolve()
+  const producer = async (): Promise<void> => {
+    while (toAdd-- > 0) await target.add()
+  }
+  await Promise.all([...Array.from({ length: inFlight }, producer), handled.promise])
+  await target.settled()
+  return (count * 1_000) / (performance.now() - beganMs)
+}
+
+/** Comparable between the processes of one host. */
+export function hostMs(): number {
+  return Number(process.hrtime.bigint() / 1_000n) / 1_000
+}

@@ -1,0 +1,107 @@
+/** The figures of `skein/queue`. The app is a client, as an app of Redis is. */
+import { setTimeout } from 'node:timers/promises'
+import { deferred } from '../../lib/base/deferred.js'
+import { AppProcesses } from '../../test/coordination/app-processes.js'
+import { atMost, median, type Row, skipped, timesRival } from '../report.js'
+import type { Commands } from './app.js'
+import { hasRedis, startBullMq } from './bullmq.js'
+import { hostMs, inFlight, jobsPerSecond, type QueueTarget, sample } from './queue-loads.js'
+
+const published = (entry: string) => import(new URL(`../../npm/${entry}.js`, import.meta.url).href)
+const { connect }: typeof import('../../lib/index.js') = await published('index')
+const { createQueue }: typeof import('../../lib/queue/index.js') = await published('queue')
+const rounded = (value: number): number => Math.round(value * 100) / 100
+const dayMs = 24 * 3_600_000
+
+async function startCluster() {
+  const processes = new AppProcesses<Commands>(new URL('./app.js', import.meta.url))
+  try {
+    await processes.startManagers()
+    const leader = await processes.leader()
+    const client = await connect((await leader.call('invite', 'worker')).replace(/@.*/, `@${await leader.call('address')}`))
+    const stop = () => client.stop().then(() => processes[Symbol.asyncDispose]())
+    return { processes, client, queue: createQueue(client, 'bench'), [Symbol.asyncDispose]: stop }
+  } catch (error) {
+    await processes[Symbol.asyncDispose]()
+    throw error
+  }
+}
+
+/** Many short rounds in alternating order let both sides meet the same changes in the machine's speed. */
+async function inTurns(rounds: number, ...sides: readonly (() => Promise<number>)[]): Promise<number[][]> {
+  const figures = sides.map((): number[] => [])
+  for (let round = 0; round < rounds; round++)
+    for (const at of round % 2 === 0 ? [0, 1] : [1, 0]) figures[at]!.push(await sides[at]!())
+  return figures
+}
+
+export async function queueRateRows(runs: number): Promise<readonly Row[]> {
+  const figure = `jobs/s, added and completed, ${inFlight} in flight`
+  if (!hasRedis()) return [skipped(figure, '≥ 1× rival', 'no redis-server')]
+  await using cluster = await startCluster()
+  await using rival = await startBullMq()
+  const { queue } = cluster
+  const own: QueueTarget = {
+    add: () => queue.add(sample),
+    handle: () => undefined,
+    async settled() {
+      while ((await queue.status()).counts.active > 0);
+    },
+  }
+  queue.work(() => void own.handle(), { concurrency: inFlight })
+  const sides = [own, rival].map((target) => () => jobsPerSecond(target, 5_000))
+  await inTurns(2, ...sides) // V8 compiles the hot code, and both sides reach their bound on completed jobs
+  const [ours, theirs] = (await inTurns(3 * runs, ...sides)).map((rates) => Math.round(median(rates)))
+  return [timesRival(figure, ours!, theirs!, 1, 'more')]
+}
+
+export async function queueLatencyRows(runs: number): Promise<readonly Row[]> {
+  await using cluster = await startCluster()
+  const worker = await cluster.processes.add('worker')
+  await worker.call('timeJobs', 'bench')
+  for (let count = 0; count < 500; count++) await cluster.queue.add(hostMs()) // warms up
+  await setTimeout(500)
+  await worker.call('jobTimes')
+  for (let count = 0; count < 100 * runs; count++) await Promise.all([cluster.queue.add(hostMs()), setTimeout(40)])
+  return [atMost('add → work begins in another process, idle, p50 ms', rounded(median(await worker.call('jobTimes'))), 10, 'ms')]
+}
+
+/** Each job adds another, so the backlog keeps its size. The mean counts, because snapshots and collections come in bursts. */
+export async function queueBacklogRows(runs: number): Promise<readonly Row[]> {
+  const rows: Row[] = []
+  for (const [kind, delayMs] of Object.entries({ waiting: 0, delayed: dayMs })) {
+    await using few = await startCluster()
+    await using many = await startCluster()
+    const sides = []
+    for (const [{ queue }, backlog] of [[few, 1_000] as const, [many, 500_000] as const]) {
+      await queue.addMany(Array.from({ length: backlog }, (_, at) => ({ data: sample, delayMs: delayMs && delayMs + at })))
+      await queue.addMany(Array.from({ length: inFlight }, () => ({ data: sample })))
+      sides.push(async () => {
+        const [done, beganMs] = [deferred(), performance.now()]
+        let left = 10_000
+        const handle = async (): Promise<void> => {
+          await queue.add(sample)
+          if (--left === 0) done.resolve()
+        }
+        await using _ = queue.work(handle, { concurrency: inFlight })
+        await done.promise
+        return performance.now() - beganMs
+      })
+    }
+    await inTurns(2, ...sides)
+    const [fewMs, manyMs] = (await inTurns(3 * runs, ...sides)).map((times) => times.reduce((sum, each) => sum + each))
+    rows.push(atMost(`cost of a job among 500,000 ${kind} ones, beside among 1,000`, rounded(manyMs! / fewMs!), 1.5, '×'))
+  }
+  return rows
+}
+
+export async function queueIdleRows(runs: number): Promise<readonly Row[]> {
+  await using cluster = await startCluster()
+  const { client, queue } = cluster
+  queue.work(() => undefined, { concurrency: inFlight })
+  await (await queue.add(sample)).result()
+  await setTimeout(5_000) // a new cluster writes by itself
+  const before = (await client.queues.list()).version
+  await setTimeout(10_000 * runs)
+  return [atMost("an idle worker's writes to the log", (await client.queues.list()).version - before, 0, 'entries')]
+}
