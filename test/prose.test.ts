@@ -39,7 +39,9 @@ t.test('cli.md has every command that exists and no other, and the exit codes as
     return own.length === 0 ? [before] : own.flatMap((each) => names(each, `${before} ${each.name()}`))
   }
   const there = names(await buildProgram(fakeWorld(), () => undefined), 'skein')
-  const documented = [...page('reference/cli').matchAll(/^\| `(skein(?: [a-z]+)+)/gm)].map(([, command]) => command as string)
+  const documented = [...page('reference/cli').matchAll(/^\| `(skein(?: [a-z][a-z-]*)+)/gm)].map(
+    ([, command]) => command as string,
+  )
   t.strictSame(documented.sort(), there.sort())
   const codes = [...page('reference/cli').matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code))
   t.strictSame(codes, Object.values(exitCodes))

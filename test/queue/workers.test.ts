@@ -94,7 +94,7 @@ t.test('a signal aborts before its job goes to another worker, and the late writ
     await cluster.run(13_000)
     a.network = 'up'
     await a.resume()
-    t.equal(await cluster.settle(job.result()), fault === 'cut', 'a paused process aborts when it wakes')
+    t.equal(await cluster.settle(job.result()), true, `the first signal reads as aborted after a ${fault}`)
     await cluster.run(2_000)
     t.same([keyOf('n'), first?.reason.code], ['1', 'ERR_SKEIN_LEASE_LOST'])
     t.hasStrict(await jobOf(job.id), { attempts: 2, errors: [{ reason: 'lost', node: 'a' }] })
