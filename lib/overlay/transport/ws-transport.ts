@@ -10,6 +10,7 @@ import { type Credentials, strangersContext, tlsOptions } from '../../security/i
 import { frameMaxBytes } from '../../wire/index.js'
 import { nextAddressAfterMs, parseAddress, parseListen } from './addresses.js'
 import { afterFairly } from './lateness.js'
+import { checkRuntime } from './runtime.js'
 import { type Connection, type Diversion, type Listener, strange, type Transport } from './transport.js'
 import { WsConnection } from './ws-connection.js'
 import { foreignZone } from './zones.js'
@@ -34,6 +35,7 @@ export class WsTransport implements Transport {
   readonly #options: Required<WsTransportOptions>
 
   constructor({ clock, upgradeTimeoutMs = 5000, upgradesMax = 256 }: WsTransportOptions) {
+    checkRuntime()
     this.#options = { clock, upgradeTimeoutMs, upgradesMax }
   }
 
