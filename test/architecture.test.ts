@@ -78,6 +78,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   web: ['base', 'model', 'contract', 'raft/core'],
   compose: ['base', 'model'],
+  adapters: ['base', 'model', 'contract'],
   'docker-api': ['base', 'model', 'contract', 'compose', 'drivers'],
 }
 /** Folders at the top: they wire everything below and nothing below may know them. */

@@ -34,6 +34,10 @@ const exported: Readonly<Record<string, readonly string[]>> = {
   ],
   '../lib/docker-api/index.js': ['serveDockerApi'],
   '../lib/coordination/node-cron.js': ['runCoordinator'],
+  '../lib/adapters/socket-io/index.js': ['createAdapter'],
+  '../lib/adapters/express-session.js': ['sessionStore'],
+  '../lib/adapters/fastify-session.js': ['sessionStore'],
+  '../lib/adapters/express-rate-limit.js': ['rateLimitStore'],
   '../lib/testing/index.js': ['ManualClock', 'TestAuthority', 'testDriver', 'testStorage', 'testTransport'],
   '../lib/raft/index.js': [
     'APPEND_THREAD',

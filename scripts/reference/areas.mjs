@@ -38,6 +38,10 @@ export const titles = {
   'skein/docker-api': 'Docker’s Engine API for a cluster',
   'skein/queue': 'Job queues',
   'skein/node-cron': 'A coordinator for node-cron',
+  'skein/socket.io': 'An adapter for socket.io',
+  'skein/express-session': 'A store for express-session',
+  'skein/fastify-session': 'A store for @fastify/session',
+  'skein/express-rate-limit': 'A store for express-rate-limit',
   'skein/sim': 'Simulations and the checker of histories',
   'skein/testing': 'Test suites for your own implementations',
 }

@@ -1,0 +1,77 @@
+import express from 'express'
+import { type Options, rateLimit } from 'express-rate-limit'
+import type { Test } from 'tap'
+import { type RateLimitStoreOptions, rateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
+import type { Cluster } from '../../../lib/index.js'
+import { eventually } from '../support.js'
+import { type Members, oddTexts, serve, WriteCount } from './support.js'
+
+/** Answers 400 to `/bad`, and 200 to any other path. */
+export async function limitedApp(t: Test, cluster: Pick<Cluster, 'kv'>, given: Partial<Options>, own?: RateLimitStoreOptions) {
+  const store = rateLimitStore(cluster, own)
+  const limiter = rateLimit({
+    windowMs: 600_000,
+    keyGenerator: () => 'client',
+    validate: { creationStack: false },
+    store,
+    ...given,
+  })
+  const app = express().set('env', 'test').use(limiter)
+  const { url } = await serve(
+    t,
+    app.use((request, response) => void response.sendStatus(request.path === '/bad' ? 400 : 200)),
+  )
+  return { store, url, status: async (path = '/') => (await fetch(url + path, { method: 'HEAD' })).status }
+}
+
+export async function testRateLimit(t: Test, members: Members): Promise<void> {
+  const writes = new WriteCount()
+  const start = async (given: Partial<Options>, own?: RateLimitStoreOptions) => {
+    const app = (at: 0 | 1 | 2) => limitedApp(t, writes.on(members[at]), given, own)
+    const apps = await Promise.all([app(0), app(1), app(2)])
+    const passed = async (each: number) => {
+      const statuses = await Promise.all(apps.flatMap(({ status }) => Array.from({ length: each }, () => status())))
+      return statuses.filter((status) => status !== 429).length
+    }
+    return { apps, passed }
+  }
+
+  for (const [name, given, own] of [
+    ['a number', { limit: 10 }, {}],
+    ['a function', { limit: () => 10 }, { limitMax: 10, prefix: 'by-function/' }],
+    ['skipFailedRequests', { limit: 10, skipFailedRequests: true }, { prefix: 'skipping/' }],
+  ] as const) {
+    const { apps, passed } = await start(given, own)
+    t.equal(await passed(3), 9)
+    t.equal(await (name === 'skipFailedRequests' ? apps[0].status().then(() => 1) : passed(5)), 1, `${name}: the limit is exact`)
+    writes.count = 0
+    t.equal((await passed(5)) + (await passed(1)), 0)
+    t.equal(writes.count, 0, `${name}: a client over its limit costs no write`)
+    const { headers } = await fetch(apps[1].url, { method: 'HEAD' })
+    t.ok(Number(headers.get('retry-after')) > 400 && Number(headers.get('retry-after')) <= 601)
+    await apps[0].store.resetKey('client')
+    t.equal(await passed(1), 3, 'a reset holds in every process')
+  }
+
+  const logins = await start({ limit: 2, skipSuccessfulRequests: true })
+  for (const app of logins.apps) {
+    t.equal(await app.status(), 200)
+    await eventually('the request is taken back', async () => (await app.store.get?.('client'))?.totalHits === 0)
+  }
+  t.equal(await logins.apps[0].status('/bad'), 400)
+  t.equal(await logins.apps[1].status('/bad'), 400)
+  t.equal(await logins.apps[2].status(), 429)
+
+  const brief = await start({ limit: 1, windowMs: 200 })
+  await eventually('a refusal', async () => (await brief.passed(1)) < 3)
+  await eventually('the next window', async () => (await brief.passed(1)) > 0)
+
+  const { apps } = await start({ limit: 5 })
+  for (const [at, { store }] of apps.entries()) {
+    const counts = await Promise.all(oddTexts.map(async (text) => (await store.increment(text)).totalHits))
+    t.same(new Set(counts), new Set([at + 1]), 'any text is a client of its own')
+  }
+  await apps[0].store.decrement('unknown')
+  await apps[0].store.resetAll?.()
+  t.strictSame([await apps[1].store.get?.('é'), await apps[1].store.get?.('unknown')], [undefined, undefined])
+}
