@@ -1,5 +1,6 @@
 import t from 'tap'
 import { chosen, meant, terms } from '../../lib/docker-api/containers/choose.js'
+import { actionsOf } from '../../lib/docker-api/containers/events.js'
 import { ExecBook } from '../../lib/docker-api/containers/exec-book.js'
 import { type Container, containerOf } from '../../lib/docker-api/containers/identity.js'
 import { lineBytes, logAskOf } from '../../lib/docker-api/containers/log-format.js'
@@ -117,6 +118,33 @@ t.test('a row of docker ps', async (t) => {
     [-5, 1_000, 59_999, 120_000, 3_600_000, 47 * 3_600_000, 48 * 3_600_000, 15 * 86_400_000, 800 * 86_400_000].map(durationText),
     ['Less than a second', '1 second', '59 seconds', '2 minutes', 'About an hour', '47 hours', '2 days', '2 weeks', '2 years'],
   )
+})
+
+t.test('a container shows a digest only if the spec that Docker sees has one', async (t) => {
+  const task = { ...all[1]?.task, image: web.task.image } as Task
+  const shownWith = (Image: string) => {
+    const shown = { service: { spec: web }, spec: { TaskTemplate: { ContainerSpec: { Image } } } } as unknown as ShownService
+    return summaryOf(containerOf(task, shown) as Container, { address: undefined, networks }, 0)
+  }
+  t.match(shownWith('nginx:latest'), { Image: /^nginx:latest$/, ImageID: digest })
+  t.equal(shownWith(`nginx:latest@${digest}`).Image, `nginx:latest@${digest}`)
+})
+
+t.test('the events between two states of a task', async (t) => {
+  const task = (observed: string, desired = 'running', away = false) => ({ observed, desired, away, why: '' }) as Task
+  const cases = [
+    [undefined, task('pending'), ''],
+    [task('preparing'), task('failed'), 'create start die'],
+    [task('running'), task('running', 'shutdown'), 'kill'],
+    [task('running'), task('running', 'remove'), 'kill'],
+    [task('running', 'shutdown'), task('running', 'remove'), ''],
+    [task('running'), task('running', 'shutdown', true), ''],
+    [task('running'), task('failed', 'shutdown'), 'die'],
+    [task('ready'), task('ready', 'shutdown'), ''],
+    [task('running', 'remove'), undefined, 'die destroy'],
+    [task('rejected'), undefined, ''],
+  ] as const
+  for (const [was, now, actions] of cases) t.equal(actionsOf(was, now).join(' '), actions, JSON.stringify([was, now]))
 })
 
 t.test('containers follow Docker’s definition', needsDefinition, async (t) => {

@@ -1,4 +1,5 @@
 /** The events of containers, which follow from the changes of their tasks. */
+import { constants } from 'node:os'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import type { DockerEvent, ObjectChange } from '../event-json.js'
@@ -13,6 +14,19 @@ import { stateOf } from './state.js'
 const servicesKeptMax = 1_000
 const life = ['create', 'start', 'die'] as const
 const stepsDone = { none: 0, created: 1, running: 2, exited: 3, dead: 3 }
+const signals: Readonly<Record<string, number>> = constants.signals
+
+/** What happened to the container between two states of its task. `now` is undefined for a task that was deleted. Pure. */
+export function actionsOf(was: Task | undefined, now: Task | undefined): readonly string[] {
+  // A node that is away has not stopped its containers.
+  const stepsOf = (task: Task | undefined): number => stepsDone[(task && stateOf({ ...task, away: false })) ?? 'none']
+  const [before, after] = [stepsOf(was), stepsOf(now)]
+  if (now === undefined) return before === 0 ? [] : [...(before === stepsDone.running ? ['die'] : []), 'destroy']
+  const isStopping = (task: Task | undefined): boolean =>
+    stepsOf(task) === stepsDone.running && (task?.desired === 'shutdown' || task?.desired === 'remove')
+  // A report may skip states, as for a task that ends at once.
+  return [...life.slice(before, after), ...(isStopping(now) && !isStopping(was) && !now.away ? ['kill'] : [])]
+}
 
 /** Returns a function for one stream, which must get the changes of services too. */
 export function containerEventsOf(world: ApiWorld): (change: ObjectChange, at: Date) => Promise<readonly DockerEvent[]> {
@@ -26,15 +40,9 @@ export function containerEventsOf(world: ApiWorld): (change: ObjectChange, at: D
     const object = change.type === 'set' ? change.object : change.was
     if (change.kind === 'service') keep(object.id, object as Service)
     if (change.kind !== 'task') return []
-    // A node that is away has not stopped its containers.
-    const [was, task] = [change.was as Task | undefined, { ...(object as Task), away: false }]
-    const done = stepsDone[stateOf(task) ?? 'none']
-    // A report may skip states, as for a task that ends at once.
-    const actions =
-      change.type === 'set'
-        ? life.slice(stepsDone[(was && stateOf({ ...was, away: false })) ?? 'none'], done)
-        : [...(done === stepsDone.running ? ['die'] : []), 'destroy']
-    if (done === 0 || actions.length === 0) return []
+    const task = { ...(object as Task), away: false }
+    const actions = actionsOf(change.was as Task | undefined, change.type === 'set' ? (object as Task) : undefined)
+    if (actions.length === 0) return []
     if (!services.has(task.service)) keep(task.service, (await shownServicesOf(world).find(task.service))?.service)
     const service = services.get(task.service)
     const shown = service && { service, spec: toDocker(service), previous: undefined, networks: [] }
@@ -48,6 +56,7 @@ export function containerEventsOf(world: ApiWorld): (change: ObjectChange, at: D
       attributes: {
         ...labelsOf(container),
         ...(action === 'die' && task.exitCode !== undefined && { exitCode: String(task.exitCode) }),
+        ...(action === 'kill' && { signal: String(signals[container.template.stopSignal ?? 'SIGTERM']) }),
         image: imageOf(container),
         name: container.name,
       },

@@ -15,13 +15,17 @@ export interface Container {
   /** Undefined while the tasks of a removed service stop. */
   readonly service: ShownService['service'] | undefined
   readonly template: TaskTemplate
+  /** False if a client has sent only a tag. The digest that the leader has added is then not shown. */
+  readonly showsDigest: boolean
 }
 
 export function containerOf(task: Task, shown: ShownService | undefined): Container | undefined {
   const [state, service] = [stateOf(task), shown?.service]
   if (state === undefined || task.node === undefined) return undefined
   const template = (task.current ? service?.spec : (service?.previous ?? service?.spec))?.task ?? {}
-  return { id: containerIdOf(task), name: dockerTaskName(task, shown), state, task, service, template }
+  const sent = task.current ? shown?.spec : (shown?.previous ?? shown?.spec)
+  const showsDigest = sent?.TaskTemplate?.ContainerSpec?.Image?.includes('@') ?? false
+  return { id: containerIdOf(task), name: dockerTaskName(task, shown), state, task, service, template, showsDigest }
 }
 
 export function labelsOf({ name, task, service, template }: Container): Readonly<Record<string, string>> {

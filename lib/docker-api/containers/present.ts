@@ -86,8 +86,9 @@ export function detailsOf(container: Container, facts: Facts) {
   }
 }
 
-export function imageOf({ task: { image }, template }: Container): string {
-  return image === undefined || image.startsWith('sha256:') ? shownImage(template) : image
+export function imageOf({ task: { image }, template, showsDigest }: Container): string {
+  const name = image === undefined || image.startsWith('sha256:') ? shownImage(template) : image
+  return showsDigest ? name : name.replace(/@.*/, '')
 }
 
 export function imageIdOf({ task, template }: Container): string {
