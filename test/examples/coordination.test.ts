@@ -25,23 +25,44 @@ function start(t: Teardown, file: string, cwd: string, env: Record<string, strin
   return app
 }
 
-t.test('express-app: one of three processes polls, and another takes over after a kill', async (t) => {
+t.test('express-app: sessions, a rate limit, a queue and the leader’s work outlive a kill', async (t) => {
   const [dir, ports] = [freshDir(t), await freePorts(6)]
   const addresses = ports.slice(3).map((port) => `127.0.0.1:${port}`)
   const SKEIN_JOIN = `skein://${makeFoundingToken()}@${addresses.join(',')}`
+  const shared = { SKEIN_JOIN, SESSION_SECRET: 'only for this test' }
   const apps = addresses.map((SKEIN_LISTEN, at) =>
-    start(t, 'express-app/app.mjs', dir, { NAME: `app${at}`, PORT: String(ports[at]), SKEIN_LISTEN, SKEIN_JOIN }),
+    start(t, 'express-app/app.mjs', dir, { NAME: `app${at}`, PORT: String(ports[at]), SKEIN_LISTEN, ...shared }),
   )
   const leader = await eventually('all show the same leader, which polls', async () => {
     const pages = await Promise.all(ports.slice(0, 3).map(async (port) => (await fetch(`http://127.0.0.1:${port}`)).json()))
     const [name, ...others] = new Set(pages.map((page) => (page as { leader: string }).leader))
     return others.length === 0 ? apps.find(({ text }) => text.includes(`${name} polls`)) : undefined
   })
+  const urls = ports.slice(0, 3).map((port) => `http://127.0.0.1:${port}`)
+  const logIn = (url: string, user: string) => fetch(`${url}/login/${user}`, { method: 'POST' })
+  const me = async (url: string, login: Response) => {
+    const cookie = login.headers.getSetCookie()[0]?.split(';')[0] ?? ''
+    return (await (await fetch(`${url}/me`, { headers: { cookie } })).json()) as { user: string; greeted: number }
+  }
+  t.equal((await fetch(`${urls[0]}/me`)).status, 401)
+  t.equal((await logIn(urls[0]!, 'no%20name')).status, 400)
+  const ada = await logIn(urls[apps.indexOf(leader)]!, 'ada')
   for (const mail of ['before', 'after']) {
     writeFileSync(join(dir, 'mailbox/new', mail), 'hello')
     await eventually(mail, async () => apps.some(({ text }) => text.includes(`handled ${mail}`)))
     await leader.end('SIGKILL')
   }
+  const [first, second] = urls.filter((_, at) => apps[at] !== leader) as [string, string]
+  const grace = await logIn(first, 'grace')
+  t.same([ada.status, grace.status, (await logIn(second, 'eve')).status], [200, 200, 429], 'the limit counts in all processes')
+  const pages = await eventually('both are greeted', async () => {
+    const pages = await Promise.all([me(first, ada), me(second, grace)])
+    return pages.every(({ greeted }) => greeted > 0) ? pages : undefined
+  })
+  t.same(pages, [
+    { user: 'ada', greeted: 1 },
+    { user: 'grace', greeted: 1 },
+  ])
   t.same(await Promise.all(apps.filter((app) => app !== leader).map((app) => app.end('SIGTERM'))), [0, 0])
   t.same(apps.flatMap(({ text }) => text.match(/handled \w+/g) ?? []).sort(), ['handled after', 'handled before'])
 })
