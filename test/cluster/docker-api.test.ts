@@ -25,6 +25,15 @@ async function apiOf(t: Teardown, url: string): Promise<TestApi> {
   return await startApi(t, client)
 }
 
+/** The stream ends with its test. Left open, it would break when the server stops, and readline would throw that error. */
+async function eventLines(t: Teardown, query: string) {
+  const input = await api.open(`GET /events?${query}`)
+  t.teardown(() => void input.destroy())
+  return createInterface({ input })
+    .on('error', () => undefined)
+    [Symbol.asyncIterator]()
+}
+
 async function names(api: TestApi, path: string, filters: Record<string, string[]>): Promise<string[]> {
   const { body } = await api.ask(`GET ${path}?${filtered(filters)}`)
   return body.map((each: { Name?: string; Spec: { Name: string } }) => each.Name ?? each.Spec.Name)
@@ -153,7 +162,7 @@ t.test('events go from the past into the present, each once', async (t) => {
     placement: { constraints: ['node.name==none'] },
   })
   const query = `since=${(createdAt.getTime() / 1000).toFixed(3)}&${filtered({ type: ['service', 'secret'], service: ['ev'] })}`
-  const lines = createInterface({ input: await api.open(`GET /events?${query}`) })[Symbol.asyncIterator]()
+  const lines = await eventLines(t, query)
   const next = async () => {
     const event = JSON.parse((await lines.next()).value)
     t.strictSame(departuresFrom('EventMessage', event), [])
@@ -175,7 +184,7 @@ t.test('events go from the past into the present, each once', async (t) => {
 
 t.test('the life of a task gives the events of a container', async (t) => {
   const wanted = filtered({ type: ['container'], label: ['com.docker.swarm.service.name=once'] })
-  const lines = createInterface({ input: await api.open(`GET /events?${wanted}`) })[Symbol.asyncIterator]()
+  const lines = await eventLines(t, wanted)
   await peer.services.create({ name: 'once', task: { command: ['sh', '-c', 'exit 3'] }, restart: { when: 'none' } })
   const seen: unknown[] = []
   for await (const line of lines) {
