@@ -55,6 +55,8 @@ export async function bundle(root) {
   await build({ ...common(root), ...published, plugins: [fewChunks, withoutComments, requiring, bundling] })
   // It runs in a container that sees no package.
   await build({ ...common(root), entryPoints: ['lib/files/mirror/skein-mover.ts'], outdir: out })
+  // It starts twice for every stage of a student's Raft, and must not split the chunks that peers load.
+  await build({ ...common(root), entryPoints: ['lib/grader/skein-grader.ts'], outdir: out })
   dropBareImports(out)
   for (const [name, { licence }] of Object.entries(bundled))
     copyFileSync(join(root, 'node_modules', name, licence), join(out, `${name}.${licence}`))

@@ -79,6 +79,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   web: ['base', 'model', 'contract', 'raft/core'],
   compose: ['base', 'model'],
   adapters: ['base', 'model', 'contract'],
+  grader: ['base', 'sim'],
   'docker-api': ['base', 'model', 'contract', 'compose', 'drivers'],
 }
 /** Folders at the top: they wire everything below and nothing below may know them. */
@@ -153,7 +154,7 @@ function allowed({ from, to }: Import): boolean {
   const [a, b] = [folderOf(from), folderOf(to)]
   if (a === b) return true
   if (beside.has(a)) return !(b in top)
-  if (beside.has(b)) return false
+  if (beside.has(b)) return mayImport[a]?.includes(b) ?? false
   const forbidden = top[a]
   if (forbidden !== undefined) return !forbidden.includes(b)
   return mayImport[a]?.includes(b) ?? false
@@ -218,7 +219,7 @@ t.test('outside drivers/, only model/driver-abilities knows a driver by its name
 t.test('the command line and the dashboard reach a running cluster only through the public client', async (t) => {
   // The process of the demo's peers is no door: it breaks its own links for the story.
   const isDoor = (file: string): boolean => /^(cli|web\/dashboard)\//.test(file) && file !== 'cli/demo/peer-process.ts'
-  const cannotCall = ['base', 'model', 'compose', 'contract', 'cli', 'web', 'offline', 'drivers', 'docker-api']
+  const cannotCall = ['base', 'model', 'compose', 'contract', 'cli', 'web', 'grader', 'offline', 'drivers', 'docker-api']
   // These files hold public functions of the package, and helpers that contact nobody.
   const alsoAllowed = [
     'client/connect.ts',

@@ -80,7 +80,7 @@ t.test('every skein command in a shell block exists, and so do its long flags', 
         command = child
         flags.push(...flagsOf(child))
       }
-      t.equal(command.commands.length, 0, `${path}: skein ${line}`)
+      t.ok(command.commands.length === 0 || command.name() === 'lab', `${path}: skein ${line}`)
       const unknown = words.filter((word) => word.startsWith('--') && !flags.includes(word.split('=')[0]))
       t.strictSame(unknown, [], `${path}: flags of skein ${line}`)
       count += 1

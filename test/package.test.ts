@@ -53,8 +53,8 @@ t.test('the package includes the files that its README and docs link to', async 
 })
 
 t.test('no module is bundled twice', async (t) => {
-  // The mover is a program of its own, and runs in a container.
-  const files = readdirSync(published).filter((file) => file.endsWith('.js') && file !== 'skein-mover.js')
+  // The mover and the grader are programs of their own, and load no other file.
+  const files = readdirSync(published).filter((file) => file.endsWith('.js') && !/^skein-(mover|grader)\.js$/.test(file))
   const places = new Map<string, Set<string>>()
   for (const file of files) {
     for (const [, module] of readFileSync(join(published, file), 'utf8').matchAll(/^\/\/ (lib\/\S+\.ts)$/gm))

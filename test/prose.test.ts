@@ -36,7 +36,8 @@ t.test('metrics.md names every metric, and no other, in both ways to write it', 
 t.test('cli.md has every command that exists and no other, and the exit codes as they are', async (t) => {
   const names = (command: Command, before: string): string[] => {
     const own = command.commands.filter((each) => each.name() !== 'help')
-    return own.length === 0 ? [before] : own.flatMap((each) => names(each, `${before} ${each.name()}`))
+    const runs = own.length === 0 || before === 'skein lab'
+    return [...(runs ? [before] : []), ...own.flatMap((each) => names(each, `${before} ${each.name()}`))]
   }
   const there = names(await buildProgram(fakeWorld(), () => undefined), 'skein')
   const documented = [...page('reference/cli').matchAll(/^\| `(skein(?: [a-z][a-z-]*)+)/gm)].map(

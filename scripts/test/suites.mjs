@@ -3,7 +3,7 @@
 /** Suites that `npm test` leaves out. `system` needs more than Node; the others test the tests, the benchmarks or the prose. */
 const separate = {
   system: ['system/', 'drill/drill'],
-  mutants: ['raft/mutants', 'sim/mutants'],
+  mutants: ['raft/mutants', 'sim/mutants', 'grader/mutants'],
   bench: ['bench/'],
   prose: ['prose', 'raft/readme', 'overlay/readme'],
 }
@@ -63,6 +63,7 @@ const simulations = [
   'dispatcher/registration-limit',
   'drill/simulated',
   'fuzz/',
+  'grader/',
   'orchestrator/rollout/simulation',
   'overlay/gossip/attack',
   'overlay/gossip/field-bugs',

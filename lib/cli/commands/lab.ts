@@ -4,14 +4,16 @@ import { pathToFileURL } from 'node:url'
 import { type Command, Option } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import { parseListen } from '../../overlay/transport/addresses.js'
+import { actIn } from '../command.js'
 import { exitCodes } from '../exit-codes.js'
 import type { CliWorld } from '../world.js'
+import { addLabCheckCommands } from './lab-check.js'
 
 /** The port is fixed so that links to runs, such as those in docs/guides/lessons.md, work on every host. */
 const usualAddress = '127.0.0.1:7238'
 
 export function addLabCommand(program: Command, world: CliWorld, finish: (code: number) => void): void {
-  program
+  const lab = program
     .command('lab')
     .description("serve the Raft lab: skein's Raft core in a browser, with faults to inject, lessons and challenges")
     .option('--listen <host:port>', `where to serve the page (default ${usualAddress}, or a free port if that is taken)`)
@@ -22,6 +24,7 @@ export function addLabCommand(program: Command, world: CliWorld, finish: (code: 
       else await save(world, resolve(world.cwd, out), course)
       finish(exitCodes.done)
     })
+  addLabCheckCommands(lab, actIn(world, finish))
 }
 
 async function pageOf(world: CliWorld, coursePath: string | undefined) {

@@ -1,0 +1,56 @@
+/** A schedule is a list of actions. A message that no action delivers is lost, and one that two actions deliver is duplicated. */
+import type { Rpc } from './rpc.js'
+
+/** Names a message by the action that sent it, so that the name stays valid when other actions are removed. */
+export interface MessageName {
+  readonly action: number
+  readonly to: number
+  /** Counts that action's messages to that server. */
+  readonly nth: number
+  readonly method: string
+}
+
+export interface Message {
+  readonly name: MessageName
+  readonly from: number
+  readonly to: number
+  readonly method: string
+  readonly json: string
+  /** For a reply, that of its request. */
+  readonly rpc: Rpc
+  /** Undefined for a request. */
+  readonly replyTo: Message | undefined
+  /** A reply that grants or acknowledges. */
+  readonly isAccepting: boolean
+  /** The caller's callback, and the life that it belongs to. */
+  readonly caller: { readonly life: object; readonly onReply: (reply: unknown) => void } | undefined
+  deliveries: number
+}
+
+/** The server crashes right after its first effect of this kind, or else at the end of the action. It restarts at once. */
+export type CrashPoint = 'call' | 'reply' | 'store' | 'apply'
+
+/** Each server has a clock of its own. Raft's safety must not depend on how the clocks relate. */
+export type Step = (
+  | { readonly kind: 'deliver'; readonly message: MessageName }
+  /** `wake` runs the server's clock until it sends a request. `wait` only moves the clock to `atMs`. */
+  | { readonly kind: 'wake' | 'wait' | 'submit' | 'snapshot' | 'restart'; readonly server: number }
+) & {
+  /** The server's clock runs to this time first. */
+  readonly atMs?: number
+  readonly crash?: CrashPoint
+  /** If the step has no effect, a replay can leave it out, because the `atMs` of a later step runs the same timers. */
+  readonly isSkippable?: boolean
+}
+
+/** Tests of liveness. Each is carried out as many steps. */
+export type Trial =
+  /** These servers get a healthy network and clocks that run together. */
+  | { readonly kind: 'settle'; readonly servers: readonly number[] }
+  /** A server keeps receiving a message that must not hold back its election. */
+  | { readonly kind: 'pester'; readonly message: MessageName }
+
+export type Action<Kind = Step | Trial> = Kind & { readonly id: number }
+
+/** The distance between the ids of a scenario's actions. The steps of a trial take the ids between. */
+export const idSpacing = 10_000_000

@@ -1,0 +1,124 @@
+import type { Findings } from './findings.js'
+import type { Judge } from './judge.js'
+import type { Leadership } from './leaders.js'
+import { commandOf, numberOf, snapshotOf } from './rpc.js'
+import { show } from './show.js'
+
+/** The servers' state machines. Judges what they are given, and what leaders declare committed. */
+export class Commits {
+  /** The latest command that any server has applied. Commands stand in every log in the order of their numbers. */
+  latest = { number: 0, index: 0 }
+  readonly #judge: Judge
+  readonly #findings: Findings
+  readonly #lastApplied = new Map<number, number>()
+  readonly #applied = new Map<number, { readonly number: number; readonly by: number }>()
+
+  constructor(judge: Judge, findings: Findings) {
+    this.#judge = judge
+    this.#findings = findings
+  }
+
+  lastApplied(id: number): number {
+    return this.#lastApplied.get(id) ?? 0
+  }
+
+  restarted(id: number): void {
+    this.#lastApplied.delete(id)
+  }
+
+  /** Server `id` treats `index` as committed in the log of the leader of `term`. */
+  declared(id: number, term: number, index: number): void {
+    const judge = this.#judge
+    const leadership = judge.leaders.of(term)
+    const own = leadership?.id === id ? leadership : undefined
+    if (index > judge.committed) this.#checkRule(id, own, index)
+    if (own === undefined || index <= own.committed) return
+    own.committed = index
+    for (const later of judge.leaders.all()) judge.checkCompleteness(own, later)
+  }
+
+  applied(id: number, index: number, command: unknown): void {
+    const { leaders } = this.#judge
+    const { leaderTerm, restarts } = this.#judge.of(id)
+    const last = this.lastApplied(id)
+    const number = numberOf(command)
+    const fail = (words: string): never =>
+      this.#findings.end('state-machine-safety', `S${id} applies ${show(command)} at index ${index}, ${words}`)
+    if (index <= last) fail(last === 0 ? 'but the first index is 1' : `but its state machine is already at index ${last}`)
+    this.declared(id, leaderTerm, index)
+    for (let skipped = last + 1; skipped < index; skipped++) {
+      const advice = restarts > 0 && last === 0 ? '. A restart empties the state machine' : ''
+      if (leaders.commandAt(leaderTerm, skipped)) fail(`but has not applied index ${skipped}${advice}`)
+    }
+    const first = this.#applied.get(index) ?? { number, by: id }
+    if (first.number !== number) fail(`where S${first.by} has applied ${nameOf(first.number)}`)
+    const sent = leaders.commandAt(leaderTerm, index) ?? number
+    if (sent !== number) fail(`where the log of the leader has ${nameOf(sent)}`)
+    this.#applied.set(index, first)
+    this.#lastApplied.set(id, index)
+    if (number > this.latest.number) this.latest = { number, index }
+  }
+
+  restored(id: number, index: number, data: unknown): void {
+    const last = this.lastApplied(id)
+    const fail = (words: string): never =>
+      this.#findings.end('state-machine-safety', `S${id} restores a snapshot through index ${index}, ${words}`)
+    if (index < last)
+      fail(
+        `but has already applied index ${last}, so its state machine goes back. Ignore a snapshot that the server already covers`,
+      )
+    if (index > 0 && data !== snapshotOf(index)) fail(`but its data is ${show(data)}. Expected ${show(snapshotOf(index))}`)
+    this.#lastApplied.set(id, index)
+  }
+
+  #checkRule(id: number, own: Leadership | undefined, index: number): void {
+    const judge = this.#judge
+    // The server may have learned of the commit under an earlier leader, and show it only now.
+    if (!judge.leaders.all().some((leadership) => this.#mayCommit(leadership, index))) {
+      const words = own === undefined ? `S${id} applies index ${index}, which no leader has committed` : this.#explain(own, index)
+      this.#findings.brokeRule('commit-rule', words)
+      return
+    }
+    judge.committed = index
+    // A leader may send entries before it stores them (thesis §10.2.1). It vouches for them when the majority needs its copy.
+    if (own !== undefined && this.#mayCommit(own, index) && holders(own, index) === judge.majority)
+      judge.promises(judge.of(id), own.term, index)
+  }
+
+  /** An entry of an earlier term is also safe when every server has it (§5.4.2). */
+  #mayCommit(leadership: Leadership, index: number): boolean {
+    const { majority, conducts } = this.#judge
+    const ownTermIndex = Math.max(index, leadership.base.index + 1)
+    return holders(leadership, ownTermIndex) >= majority || holders(leadership, index) === conducts.length
+  }
+
+  #explain(leadership: Leadership, index: number): string {
+    const { id, term, acknowledged, staleReplyTerm } = leadership
+    const { leaders, majority, conducts } = this.#judge
+    const commits = `S${id} commits index ${index} in term ${term}`
+    const count = holders(leadership, index)
+    if (count >= majority) {
+      const entry = `the entry is of term ${leaders.termAt(term, index)}, and no entry of term ${term} is on a majority yet`
+      return `${commits} by counting its copies, but ${entry}`
+    }
+    const others = conducts
+      .filter((other) => other.id !== id)
+      .map((other) => `S${other.id} ${acknowledged.get(other.id) ? `up to index ${acknowledged.get(other.id)}` : 'nothing'}`)
+    const advice =
+      staleReplyTerm === undefined
+        ? 'Take matchIndex from the request that the reply answers: prevLogIndex + entries.length'
+        : `It has received a reply to a request of term ${staleReplyTerm}. Ignore replies to requests of earlier terms`
+    return `${commits} without a majority. Acknowledged in this term: ${others.join(', ')}. ${advice}`
+  }
+}
+
+/** The leader, and the followers that have acknowledged `index` to it. */
+function holders({ acknowledged }: Leadership, index: number): number {
+  let count = 1
+  for (const each of acknowledged.values()) if (each >= index) count++
+  return count
+}
+
+function nameOf(number: number): string {
+  return number === 0 ? 'a no-op' : show(commandOf(number))
+}

@@ -1,0 +1,16 @@
+import type { StageRequest, StageResult } from './report.js'
+
+/** What the process of one stage is asked to do. */
+export interface Job extends StageRequest {
+  readonly path: string
+}
+
+/** What the student's thread sends to its supervisor, and the supervisor to the command. */
+export interface JobUpdate {
+  readonly result: StageResult
+  /** False for a failure that has not been shrunk yet. */
+  readonly isFinal: boolean
+}
+
+/** The slots of the memory that the student's thread shares with its supervisor. */
+export const progressSlots = { calls: 0, seed: 1, server: 2, activity: 3 } as const

@@ -1,0 +1,96 @@
+/** Reads the paper's fields from a student's requests. Other fields, and other methods, are carried but not judged. */
+import { show } from './show.js'
+
+export interface Entry {
+  readonly term: number
+  readonly command: unknown
+}
+
+export interface Rpc {
+  readonly kind: 'requestVote' | 'appendEntries' | 'installSnapshot' | 'other'
+  readonly term: number
+  /** `lastLogIndex`, `prevLogIndex` or `lastIncludedIndex`. */
+  readonly index: number
+  /** The term of the entry at `index`. */
+  readonly logTerm: number
+  /** The last index that the request covers. */
+  readonly lastIndex: number
+}
+
+/** Parts of a request that are judged once, when it is sent. */
+export interface Contents {
+  readonly entries: readonly Entry[]
+  readonly leaderCommit: number
+}
+
+export type Fields = Readonly<Record<string, unknown>>
+
+/** No log comes near this length. The bound keeps the judge's loops short. */
+const indexMax = 100_000
+const noContents: Contents = { entries: [], leaderCommit: 0 }
+const positionFields = {
+  requestVote: ['lastLogIndex', 'lastLogTerm'],
+  appendEntries: ['prevLogIndex', 'prevLogTerm'],
+  installSnapshot: ['lastIncludedIndex', 'lastIncludedTerm'],
+} as const
+
+export function isFields(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null
+}
+
+export function isIndex(value: unknown): value is number {
+  return Number.isInteger(value) && (value as number) >= 0 && (value as number) <= indexMax
+}
+
+/** With `depth` of `terms`, a request needs no other field, so that the first stage can pass before there is a log. */
+export function readRequest(
+  method: string,
+  args: Fields,
+  depth: 'terms' | 'logs',
+  refuse: (words: string) => never,
+): { readonly rpc: Rpc; readonly contents: Contents } {
+  const isKnown = method === 'requestVote' || method === 'appendEntries' || method === 'installSnapshot'
+  // A pre-vote promises nothing (thesis §9.6), and neither does a chunk of a snapshot before the last.
+  if (!isKnown || args.preVote === true || args.done === false)
+    return { rpc: { kind: 'other', term: 0, index: 0, logTerm: 0, lastIndex: 0 }, contents: noContents }
+  const whole = (name: string): number => {
+    const value = args[name]
+    return isIndex(value) ? value : refuse(`sends ${method} with ${name}: ${show(value)}. Expected a whole number from 0`)
+  }
+  const term = whole('term')
+  if (depth === 'terms') {
+    const lastIndex = Array.isArray(args.entries) ? args.entries.length : 0
+    return { rpc: { kind: method, term, index: 0, logTerm: 0, lastIndex }, contents: noContents }
+  }
+  const [indexField, termField] = positionFields[method]
+  const index = whole(indexField)
+  const logTerm = index === 0 ? 0 : whole(termField)
+  if (method !== 'appendEntries') return { rpc: { kind: method, term, index, logTerm, lastIndex: index }, contents: noContents }
+  const entries: unknown = args.entries ?? []
+  if (!Array.isArray(entries) || !entries.every((entry) => isFields(entry) && isIndex(entry.term)))
+    refuse(`sends appendEntries with entries: ${show(entries)}. Expected an array of { term, command }`)
+  return {
+    rpc: { kind: method, term, index, logTerm, lastIndex: index + entries.length },
+    contents: { entries: entries as Entry[], leaderCommit: whole('leaderCommit') },
+  }
+}
+
+/** Whether the reply grants the vote, or acknowledges the entries or the snapshot. */
+export function isAccepting({ kind, term }: Rpc, reply: Fields): boolean {
+  if (kind === 'installSnapshot') return reply.term === term && reply.success !== false
+  return kind !== 'other' && Boolean(kind === 'requestVote' ? reply.voteGranted : reply.success)
+}
+
+export function commandOf(number: number): string {
+  return `x=${number}`
+}
+
+/** The number of a client's command. Anything else in an entry is a no-op, and has the number 0. */
+export function numberOf(command: unknown): number {
+  return typeof command === 'string' && command.startsWith('x=') ? Number(command.slice(2)) || 0 : 0
+}
+
+/** The state machine's data after the entry at `index`. */
+export function snapshotOf(index: number): string {
+  return `state@${index}`
+}

@@ -1,0 +1,72 @@
+import { addressedTo, type Scenario } from '../director.js'
+
+export const healthyStart: Scenario = { name: 'the servers start on a healthy network', play: () => undefined }
+
+export const electionScenarios: readonly Scenario[] = [
+  healthyStart,
+  {
+    name: 'two candidates ask the same voters in one term',
+    play(d) {
+      const { a, b, voters } = d.cast
+      const [first, second] = [d.campaign(a), d.campaign(b)]
+      for (const request of addressedTo(first, voters)) d.exchange(request)
+      if (d.round > 1) d.heartbeat(a, d.chance(0.5) ? voters : [])
+      for (const request of addressedTo(second, d.round % 4 === 2 ? [a] : voters)) d.exchange(request)
+      d.sound(b)
+    },
+  },
+  {
+    name: 'votes arrive one election late',
+    play(d) {
+      const { a, b, voters } = d.cast
+      const late = addressedTo(d.campaign(a), voters).flatMap((request) => d.deliver(request))
+      d.campaign(a)
+      d.elect(b, voters)
+      for (const reply of late) d.deliver(reply)
+      d.sound(a)
+    },
+  },
+  {
+    name: 'one vote arrives twice',
+    size: 5,
+    play(d) {
+      const [first, second] = [d.campaign(1), d.campaign(2)]
+      for (const request of addressedTo(second, [4, 5])) d.exchange(request)
+      for (const request of addressedTo(first, [3])) {
+        const replies = d.deliver(request)
+        for (const reply of [...replies, ...(d.round % 2 === 0 ? replies : d.deliver(request))]) d.deliver(reply)
+      }
+      d.sound(1)
+    },
+  },
+  {
+    name: 'a deposed leader keeps sending heartbeats',
+    play(d) {
+      const { a, b, voters } = d.cast
+      d.install(a)
+      const [heartbeat] = addressedTo(d.wake(a), voters)
+      d.elect(b, voters)
+      if (heartbeat !== undefined) d.act({ kind: 'pester', message: heartbeat.name })
+    },
+  },
+  {
+    name: 'a candidate that cannot win keeps asking',
+    play(d) {
+      const { a, b, voters } = d.cast
+      const [hopeless] = addressedTo(d.campaign(b), voters)
+      if (d.round % 4 >= 2) d.campaign(a)
+      for (const request of addressedTo(d.campaign(a), voters)) d.deliver(request)
+      if (hopeless === undefined) return
+      const [refusal] = d.deliver(hopeless)
+      d.act({ kind: 'pester', message: hopeless.name })
+      if (refusal !== undefined) d.act({ kind: 'pester', message: refusal.name })
+    },
+  },
+  {
+    name: 'the leader is cut off, and returns',
+    play(d) {
+      d.install(1)
+      d.settle(d.allBut(1).slice(-d.world.judge.majority))
+    },
+  },
+]

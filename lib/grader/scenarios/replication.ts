@@ -1,0 +1,116 @@
+import { pick } from '../../base/random.js'
+import type { Scenario } from '../director.js'
+
+/** With a no-op, Figure 8 needs more old entries than one message carries. The largest backlog exceeds common limits. */
+const backlogs = [1, 1, 5, 2, 20, 3, 130]
+
+export const replicationScenarios: readonly Scenario[] = [
+  {
+    name: 'an old appendEntries arrives after newer ones',
+    play(d) {
+      const { a, voters } = d.cast
+      d.install(a)
+      const from = d.world.messages.length
+      if (d.round % 4 < 2) d.commit(a, voters, d.some(2, 4))
+      else {
+        d.submit(a, 3)
+        for (const request of d.requests(a, voters).reverse()) d.exchange(request)
+      }
+      d.sound(a)
+      for (const voter of voters) {
+        const old = d.world.messages.slice(from).filter(({ to, deliveries }) => to === voter && deliveries > 0)
+        const request = d.round < 4 ? old.find(({ rpc }) => rpc.lastIndex > rpc.index) : pick(d.random, old)
+        if (request !== undefined && d.round % 4 < 2) d.deliver(request)
+      }
+      d.elect(voters[0], d.allBut(a))
+    },
+  },
+  {
+    name: 'replies arrive after the leader has appended more',
+    play(d) {
+      const { a, voters } = d.cast
+      d.install(a)
+      d.commit(a, d.allBut(a), d.some(0, 1))
+      d.submit(a, d.some(1, 2))
+      d.wake(a)
+      const late = d.requests(a, voters).flatMap((request) => d.deliver(request))
+      d.submit(a, 4)
+      if (d.round > 1) d.wake(a)
+      for (const reply of [...late, ...late]) if (d.world.findings.mistake === undefined) d.deliver(reply)
+      d.sound(a)
+      d.elect(voters[0], d.allBut(a))
+    },
+  },
+  {
+    name: 'a server that lacks a committed entry campaigns',
+    play(d) {
+      const { a, b, voters } = d.cast
+      d.install(a)
+      d.commit(a, d.allBut(a), d.some(0, 2))
+      d.commit(a, voters)
+      d.sound(a)
+      d.elect(b, voters)
+    },
+  },
+  {
+    name: 'a server with a longer but older log campaigns',
+    play(d) {
+      const { a, b, voters } = d.cast
+      d.install(a)
+      d.commit(a, d.allBut(a), d.some(0, 1))
+      d.submit(a, d.some(3, 6))
+      d.elect(b, voters)
+      d.commit(b, voters)
+      d.sound(b)
+      d.elect(a, voters)
+      d.settle([a, ...voters])
+    },
+  },
+  {
+    name: 'an entry of an old term reaches a majority, as in Figure 8',
+    play(d) {
+      const { a, b, voters } = d.cast
+      d.install(a)
+      d.commit(a, d.allBut(a), d.some(0, 1))
+      const first = d.world.commands + 1
+      d.submit(a, backlogs[d.round] ?? d.some(1, 4))
+      d.elect(b, voters)
+      d.submit(b)
+      d.elect(a, voters)
+      d.replicate(a, voters, first)
+      d.sound(a)
+      d.elect(b, voters)
+    },
+  },
+  {
+    name: 'replies from an earlier term reach a leader that was elected again',
+    size: 5,
+    play(d) {
+      d.install(1)
+      const from = d.world.messages.length
+      d.commit(1, [2], d.some(4, 6))
+      const stale = d.world.messages.slice(from).filter((message) => message.from === 2 && message.isAccepting)
+      d.elect(3, [4, 5])
+      d.commit(3, [1])
+      d.elect(1, [4, 5])
+      d.commit(1, [4], d.some(1, 4))
+      for (const reply of d.round % 3 === 2 ? stale.reverse() : stale)
+        if (d.world.findings.mistake === undefined) d.deliver(reply)
+      d.sound(1)
+      d.elect(3, [2, 5])
+    },
+  },
+  {
+    name: 'a follower with a diverged log learns of commits',
+    play(d) {
+      const { a, b, voters } = d.cast
+      d.install(a)
+      d.commit(a, d.allBut(a), d.some(0, 2))
+      d.submit(a, d.some(2, 8))
+      d.elect(b, voters)
+      d.commit(b, voters, d.some(2, 8))
+      d.loseAll()
+      d.heartbeat(b, [a])
+    },
+  },
+]

@@ -1,0 +1,182 @@
+import { chanceFor } from '../sim/sim-plan.js'
+import type { Action } from './actions.js'
+import { Director, type Scenario } from './director.js'
+import { runEnded } from './findings.js'
+import { limits } from './limits.js'
+import { claims, type Finding, failedWith, type Property, type Stage, type StageRequest, type StageResult } from './report.js'
+import { electionScenarios, healthyStart } from './scenarios/election.js'
+import { persistenceScenarios } from './scenarios/persistence.js'
+import { randomFaults } from './scenarios/random-faults.js'
+import { replicationScenarios } from './scenarios/replication.js'
+import { snapshotScenarios } from './scenarios/snapshots.js'
+import { shrinkSchedule } from './shrink.js'
+import { Story, shortened } from './story.js'
+import type { Subject } from './subject.js'
+import { perform } from './trials.js'
+import { World, type WorldOptions } from './world.js'
+
+const scripted: Readonly<Record<Stage, readonly Scenario[]>> = {
+  election: electionScenarios,
+  replication: replicationScenarios,
+  persistence: persistenceScenarios,
+  snapshots: snapshotScenarios,
+}
+/** The first seeds play each scripted scenario this many times. All later seeds play random faults. */
+const rounds = 12
+/** After a failure, this many more seeds are searched for one whose story is clearer. */
+const searchSeeds = 50
+/** Bounds in `World.cost`, of which a second holds roughly 200,000. */
+const searchCostMax = 100_000
+const shrinkCostMax = 300_000
+const storyStepsMax = 60
+const traceStepsMax = 6_000
+const damages: readonly Property[] = ['election-safety', 'log-matching', 'leader-completeness', 'state-machine-safety']
+
+interface Run {
+  readonly world: World
+  readonly scenario: Scenario
+  readonly actions: readonly Action[]
+}
+
+/**
+ * Runs the seeds of one stage up to a failure, and shrinks it. The globals must have been replaced.
+ * @param onFailure Receives the failure before it is shrunk, in case the student's code hangs in a replay.
+ */
+export function runStage(subject: Subject, request: StageRequest, onFailure?: (result: StageResult) => void): StageResult {
+  const { stage, seeds, isTraced } = request
+  const timeoutMs = measureTimeout(subject, seeds.from)
+  const play = (seed: number, story?: Story): Run => playSeed(subject, stage, seed, timeoutMs, story)
+  const story = new Story('whole')
+  if (isTraced) play(seeds.from, story)
+  const trace = isTraced ? { trace: shortened(story.steps, traceStepsMax) } : {}
+  const end = seeds.from + seeds.count
+  let messages = 0
+  for (let seed = seeds.from; seed < end; seed++) {
+    let best = play(seed)
+    messages += best.world.messages.length
+    if (clarity(best) > 0) {
+      onFailure?.(failedWith(stage, findingOf(best.world), seed))
+      for (
+        let next = seed + 1, cost = 0;
+        next < Math.min(end, seed + searchSeeds) && clarity(best) < 3 && cost < searchCostMax;
+        next++
+      ) {
+        const run = play(next)
+        cost += run.world.cost
+        if (clarity(run) > clarity(best)) best = run
+      }
+      return { ...explain(stage, best), ...trace }
+    }
+    if (messages > limits.messagesPerSeed * Math.max(50, seed - seeds.from)) {
+      const message = `the servers send more than ${limits.messagesPerSeed} messages in an average run. A few hundred are enough`
+      return failedWith(stage, { property: 'flood', message }, seed)
+    }
+  }
+  return { stage, passed: true, failure: null, ...trace }
+}
+
+/** The longest time that a lone server takes to send a request. */
+function measureTimeout(subject: Subject, seed: number): number {
+  const timeoutMs = 2_500
+  const onCall: Subject['onCall'] = (_, server, activity) => subject.onCall?.(seed, server, activity)
+  const options = { seed: 0, size: 5, depth: 'terms', timeoutMs, endsAt: 'damage', hasCrashes: false } as const
+  const world = new World({ ...options, subject: { ...subject, onCall } })
+  let longestMs = 0
+  untilEnded(world, () => {
+    for (const [id, server] of [...world.ids, ...world.ids].entries()) {
+      const [beforeMs, sent] = [world.life(server).nowMs, world.messages.length]
+      world.take({ id, kind: 'wake', server })
+      if (world.messages.length > sent) longestMs = Math.max(longestMs, world.life(server).nowMs - beforeMs)
+    }
+  })
+  return Math.max(150, longestMs)
+}
+
+function playSeed(subject: Subject, stage: Stage, seed: number, timeoutMs: number, story: Story | undefined): Run {
+  const scenarios = scripted[stage]
+  const round = Math.floor((seed - 1) / scenarios.length)
+  const scenario = round < rounds ? (scenarios[(seed - 1) % scenarios.length] as Scenario) : randomFaults(stage)
+  const world = new World({
+    subject,
+    seed,
+    size: scenario.size ?? ((round < rounds ? round : seed) % 2 === 0 ? 3 : 5),
+    depth: stage === 'election' ? 'terms' : 'logs',
+    timeoutMs,
+    endsAt: 'damage',
+    hasCrashes: stage === 'persistence' || stage === 'snapshots',
+    ...(story && { story }),
+  })
+  const director = new Director(world, chanceFor(seed, 0), round)
+  untilEnded(world, () => {
+    scenario.play(director)
+    director.settle()
+  })
+  return { world, scenario, actions: director.actions }
+}
+
+function untilEnded(world: World, run: () => void): void {
+  try {
+    world.start()
+    run()
+  } catch (error) {
+    if (error !== runEnded) throw error
+  }
+}
+
+/** 0 for a run that passed. A broken rule points at the mistake, and the damage shows why the rule matters. */
+function clarity({ world, scenario }: Run): number {
+  const { mistake, ending } = world.findings
+  if (ending !== undefined && (damages.includes(ending.property) || ending.property === 'election-timeout')) return 3
+  if (mistake !== undefined) return 2
+  return ending === undefined || (scenario !== healthyStart && isErrorOfReplication(world)) ? 0 : 1
+}
+
+/** A Raft with a no-op replicates during the first stage. An error in that code under faults belongs to the second stage. */
+function isErrorOfReplication({ options, findings, messages, last, judge }: World): boolean {
+  if (options.depth !== 'terms' || findings.ending?.property !== 'error') return false
+  const isReplicating = last.activity === 'appendEntries' || judge.leaderAmong([last.server]) !== undefined
+  return isReplicating && last.activity !== 'requestVote' && messages.some(({ rpc }) => rpc.lastIndex > 0)
+}
+
+function findingOf({ findings: { mistake, ending } }: World): Finding {
+  return (mistake === undefined || (ending !== undefined && damages.includes(ending.property)) ? ending : mistake) as Finding
+}
+
+function explain(stage: Stage, { world, scenario, actions }: Run): StageResult {
+  const finding = findingOf(world)
+  const endsAt = finding === world.findings.mistake ? 'mistake' : 'damage'
+  const cause = endsAt === 'damage' ? world.findings.mistake : undefined
+  const isTrial = finding.property === 'liveness' || finding.property === 'election-timeout' || finding.property === 'flood'
+  let cost = 0
+  const replay = (schedule: readonly Action[], more?: Partial<WorldOptions>) => {
+    const again = new World({ ...world.options, endsAt, ...more })
+    const used: Action[] = []
+    untilEnded(again, () => {
+      for (const action of schedule) {
+        used.push(action)
+        if (!perform(again, action)) used.pop()
+      }
+    })
+    cost += again.cost + schedule.length / 10
+    const { ending, mistake } = again.findings
+    return ending?.property === finding.property && mistake?.property === cause?.property ? { used, ending, mistake } : undefined
+  }
+  const schedule = shrinkSchedule(
+    isTrial ? actions : world.steps,
+    (candidate) => replay(candidate)?.used,
+    () => cost < shrinkCostMax,
+  )
+  const story = new Story('short')
+  const told = replay(schedule, { story })
+  const unrepeatable =
+    'This run cannot be replayed. Does the file keep state outside the object, or use its own source of chance?'
+  const failure = {
+    ...(told?.ending ?? finding),
+    claim: claims[finding.property],
+    seed: world.options.seed,
+    scenario: scenario.name,
+    mistake: told?.mistake ?? cause ?? null,
+    story: told === undefined ? [{ step: null, text: unrepeatable }] : shortened(story.steps, storyStepsMax),
+  }
+  return { stage, passed: false, failure }
+}

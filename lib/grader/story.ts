@@ -1,0 +1,118 @@
+import { format } from 'node:util'
+import type { Message } from './actions.js'
+import type { StoryStep } from './report.js'
+import { clip, show } from './show.js'
+
+const printedLinesMax = 5
+const effectsMax = 8
+
+/** Writes one line for each step of a run. */
+export class Story {
+  readonly steps: StoryStep[] = []
+  readonly #isWhole: boolean
+  readonly #stepOf = new Map<number, number>()
+  readonly #states = new Map<number, string>()
+  #count = 0
+  #event = ''
+  #effects: string[] = []
+  #printed: string[] = []
+  /** Steps that may still be told, and steps that have been left out. */
+  #room = Number.POSITIVE_INFINITY
+  #omitted = 0
+
+  constructor(length: 'whole' | 'short') {
+    this.#isWhole = length === 'whole'
+  }
+
+  remark(text: string): void {
+    this.steps.push({ step: null, text })
+  }
+
+  /** Tells only the first `stepsMax` steps of `run`. */
+  abridged(stepsMax: number, run: () => void): void {
+    if (!this.#isWhole) this.#room = stepsMax
+    try {
+      run()
+    } finally {
+      if (this.#omitted > 0) this.remark(`… ${this.#omitted} more steps`)
+      this.#omitted = 0
+      this.#room = Number.POSITIVE_INFINITY
+    }
+  }
+
+  event(text: string): void {
+    this.#event = text
+  }
+
+  delivery({ from, method, json, name, replyTo, deliveries }: Message): void {
+    const sentIn = this.#stepOf.get((replyTo?.name ?? name).action)
+    const fields = show(JSON.parse(json))
+    const again = deliveries > 0 ? 'a copy of ' : ''
+    const origin = sentIn === undefined || (replyTo === undefined && sentIn === this.#count) ? '' : ` of step ${sentIn}`
+    const what = replyTo === undefined ? `${clip(method, 40)}${origin}` : `reply to the ${clip(method, 40)}${origin}`
+    this.#event = `receives ${again}S${from}'s ${what} ${fields}`
+  }
+
+  effect(text: string): void {
+    if (this.#effects.at(-1) !== text) this.#effects.push(text)
+  }
+
+  /** Joins the effect to the one before, if that begins the same. */
+  listed(beginning: string, item: string): void {
+    const last = this.#effects.at(-1)
+    if (!last?.startsWith(beginning)) this.#effects.push(beginning + item)
+    else if (!last.slice(beginning.length).split(', ').includes(item))
+      this.#effects.splice(-1, 1, `${last.replace(/^((?:[^,]*, ){3}).*/, '$1…')}, ${item}`)
+  }
+
+  print(values: readonly unknown[]): void {
+    if (this.#printed.length < printedLinesMax) this.#printed.push(clip(format(...values)))
+    else this.#printed[printedLinesMax] = '…'
+  }
+
+  /** Ends a step. A step without an event is told only if it had an effect. */
+  end(action: number, server: number, state: string, mistake: string | undefined): void {
+    const [event, effects, printed] = [this.#event, this.#effects, this.#printed]
+    ;[this.#event, this.#effects, this.#printed] = ['', [], []]
+    if (event === '' && effects.length === 0 && mistake === undefined) return
+    if (this.#room-- <= 0) {
+      this.#omitted++
+      this.#count++
+      return
+    }
+    const told = effects.length > effectsMax ? [...effects.slice(0, 4), '…', ...effects.slice(-3)] : effects
+    const text = [`S${server} ${event || 'runs a timer'}`, ...told].join('; ')
+    const joined = printed.length === 0 && mistake === undefined ? this.#joinCommands(text) : undefined
+    if (joined !== undefined) this.steps.pop()
+    else this.#count++
+    this.#stepOf.set(action, this.#count)
+    const hasChanged = state !== '' && state !== this.#states.get(server)
+    this.#states.set(server, state)
+    this.steps.push({
+      step: this.#count,
+      text: joined ?? text,
+      ...(hasChanged ? { state: `S${server}: ${state}` } : {}),
+      ...(printed.length > 0 ? { printed } : {}),
+      ...(mistake === undefined ? {} : { mistake }),
+    })
+  }
+
+  /** A run of commands to one server takes one line. */
+  #joinCommands(text: string): string | undefined {
+    const form = /^(S\d) receives the commands? (x=\d+)(?: to x=\d+)?(.*)$/
+    const last = this.steps.at(-1)
+    const [before, now] = [form.exec(last?.text ?? ''), form.exec(text)]
+    if (before === null || now === null || before[1] !== now[1] || before[3] !== now[3] || last?.mistake || last?.printed)
+      return undefined
+    return `${now[1]} receives the commands ${before[2]} to ${now[2]}${now[3]}`
+  }
+}
+
+/** Keeps the beginning, the end, and the steps that lead to the mistake. */
+export function shortened(steps: readonly StoryStep[], stepsMax: number): StoryStep[] {
+  if (steps.length <= stepsMax) return [...steps]
+  const mistakeAt = steps.findIndex(({ mistake }) => mistake !== undefined)
+  const part = Math.floor(stepsMax / 3)
+  const isKept = (at: number): boolean => at < part || at >= steps.length - part || (at <= mistakeAt && at > mistakeAt - part)
+  return steps.flatMap((step, at) => (isKept(at) ? [step] : isKept(at - 1) ? [{ step: null, text: '…' }] : []))
+}

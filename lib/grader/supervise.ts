@@ -1,0 +1,57 @@
+import { Worker } from 'node:worker_threads'
+import { type Job, type JobUpdate, progressSlots } from './job.js'
+import { limits } from './limits.js'
+import { failedWith, type Property, type StageResult, seedsDefault } from './report.js'
+import { showError } from './show.js'
+import { activities } from './subject.js'
+
+const pollMs = 25
+
+/**
+ * Runs the student's code in a second thread, and enforces the limits on time and memory from this one. This thread stays free,
+ * so it also notices when the command has gone.
+ */
+export function supervise(program: URL, job: Job): Promise<StageResult> {
+  const progress = new Int32Array(new SharedArrayBuffer(16))
+  const resourceLimits = { maxOldGenerationSizeMb: limits.heapMb }
+  const worker = new Worker(program, { workerData: { job, progress }, resourceLimits })
+  const stageCpuMs = limits.stageCpuMs * Math.max(1, job.seeds.count / seedsDefault)
+  return new Promise((resolve) => {
+    let unshrunk: StageResult | undefined
+    const fail = (property: Property, words: (place: string) => string): void => {
+      const [seed, server, activity] = [progressSlots.seed, progressSlots.server, progressSlots.activity].map(
+        (at) => progress[at],
+      )
+      const place = `${activities[activity ?? 0]}${server ? ` on S${server}` : ''}`
+      resolve(unshrunk ?? failedWith(job.stage, { property, message: words(place) }, seed || null))
+    }
+    const outOfMemory = (megabytes: number): void =>
+      fail('memory', (place) => `more than ${megabytes} MB are in use, in ${place}`)
+    worker.on('message', ({ result, isFinal }: JobUpdate) => {
+      if (isFinal) resolve(result)
+      else unshrunk = result
+    })
+    worker.on('error', (error: Error & { code?: string }) => {
+      if (error?.code === 'ERR_WORKER_OUT_OF_MEMORY') outOfMemory(limits.heapMb)
+      else fail('error', (place) => `an error was not caught after ${place}: ${showError(error, job.path)}`)
+    })
+    worker.on('exit', () =>
+      fail('exit', (place) => `the program has ended, or waits for something that never comes, in ${place}`),
+    )
+
+    // Polls are counted, and not the wall clock, so that a busy or suspended machine fails no file.
+    let call = { number: 0, cpuMs: 0, polls: 0 }
+    setInterval(() => {
+      const { user, system } = process.cpuUsage()
+      const cpuMs = (user + system) / 1_000
+      const number = Atomics.load(progress, progressSlots.calls)
+      call = number === call.number && number > 0 ? { ...call, polls: call.polls + 1 } : { number, cpuMs, polls: 0 }
+      if (process.memoryUsage.rss() > limits.processMb * 2 ** 20) outOfMemory(limits.processMb)
+      else if (cpuMs - call.cpuMs > limits.callCpuMs || call.polls * pollMs > limits.callWaitMs) {
+        // The collector of a nearly full heap is slow enough to reach the limit on time first.
+        if (process.memoryUsage.rss() > limits.heapMb * 2 ** 20) outOfMemory(limits.heapMb)
+        else fail('time', (place) => `${place} has not returned within ${limits.callCpuMs / 1_000} s. Is there an endless loop?`)
+      } else if (cpuMs > stageCpuMs) fail('time', () => `the stage has used more than ${stageCpuMs / 1_000} s of processor time`)
+    }, pollMs)
+  })
+}

@@ -1,0 +1,190 @@
+/** The tests of liveness. Their bounds are multiples of the Raft's own election timeout, so any sensible timeouts pass. */
+import { EventQueue } from '../sim/event-queue.js'
+import type { Action, Message, MessageName, Step } from './actions.js'
+import type { Leadership } from './leaders.js'
+import type { World } from './world.js'
+
+const latencyMs = 5
+/** Requests in flight on one path. More are lost, so that a Raft that answers every reply with a request stays affordable. */
+const pathCapacity = 16
+/**
+ * Elections that may fail before one succeeds. If the only eligible server wins one in three, a correct Raft fails once in 10^10.
+ * Each command adds two timeouts, for a leader that steps back and then forward by one entry a heartbeat.
+ */
+const patienceTimeouts = 60
+const stableTimeouts = 3
+const pesterTimeouts = 20
+
+/** Carries out any action. Returns false if it was not possible. */
+export function perform(world: World, action: Action): boolean {
+  if (action.kind !== 'settle' && action.kind !== 'pester') return world.take(action)
+  let { id } = action
+  const take = (step: Step): boolean => world.take({ ...step, id: ++id })
+  if (action.kind === 'settle') settle(world, action.servers, take)
+  else pester(world, action.message, take)
+  return true
+}
+
+function abridged(world: World, stepsMax: number, run: () => void): void {
+  if (world.story === undefined) run()
+  else world.story.abridged(stepsMax, run)
+}
+
+function settle(world: World, ids: readonly number[], take: (step: Step) => boolean): void {
+  const names = ids.length === world.ids.length ? 'all servers' : ids.map((id) => `S${id}`).join(', ')
+  world.story?.remark(`From here on, the network between ${names} is healthy, and their clocks run together.`)
+  const calm = new Calm(world, ids, take)
+  let obstacle: string | undefined
+  abridged(world, 12, () => {
+    obstacle = calm.run()
+  })
+  if (obstacle === undefined) return
+  for (const id of ids)
+    if (world.story !== undefined && world.stateOf(id) !== '') world.story.remark(`S${id}: ${world.stateOf(id)}`)
+  world.findings.end('liveness', obstacle)
+}
+
+/** A healthy network, and a client that gives each new leader a command. */
+class Calm {
+  readonly #world: World
+  readonly #ids: readonly number[]
+  readonly #take: (step: Step) => boolean
+  /** A number is a server whose timer may be due. */
+  readonly #queue = new EventQueue<Message | number | 'client'>()
+  readonly #startMs = new Map<number, number>()
+  readonly #armedMs = new Map<number, number>()
+  readonly #inFlight = new Map<number, number>()
+  readonly #firstCommand: number
+  #posted: number
+  #leader: Leadership | undefined
+  #leaders = 0
+  #hasCandidate = false
+  #ledSinceMs = 0
+  #submittedMs = 0
+  /** The index of the first new command that was applied. */
+  #goal: number | undefined
+
+  constructor(world: World, ids: readonly number[], take: (step: Step) => boolean) {
+    this.#world = world
+    this.#ids = ids
+    this.#take = take
+    this.#posted = world.messages.length
+    this.#firstCommand = world.commands + 1
+    for (const id of ids) this.#startMs.set(id, world.life(id).nowMs)
+  }
+
+  /** Returns what is lacking at the deadline, or undefined on success. */
+  run(): string | undefined {
+    const queue = this.#queue
+    const { timeoutMs } = this.#world.options
+    const deadlineMs = (patienceTimeouts + 2 * this.#world.commands) * timeoutMs
+    for (const id of this.#ids) this.#arm(id)
+    queue.after(0, 'client')
+    while (queue.now < deadlineMs) {
+      const event = queue.next() as Message | number | 'client'
+      if (typeof event === 'number') {
+        if (this.#armedMs.get(event) === queue.now) this.#armedMs.delete(event)
+        this.#step(event, { kind: 'wait', server: event, isSkippable: true })
+      } else if (event !== 'client') {
+        if (event.replyTo === undefined) this.#count(event, -1)
+        this.#step(event.to, { kind: 'deliver', message: event.name })
+      } else if (this.#serveClient()) {
+        for (const id of this.#ids) this.#step(id, { kind: 'wait', server: id })
+        return undefined
+      } else queue.after(Math.ceil(timeoutMs / 8), 'client')
+    }
+    return `after ${Math.round(deadlineMs / 1_000)} s of simulated time, ${this.#obstacle()}`
+  }
+
+  #step(id: number, step: Step): void {
+    const { messages } = this.#world
+    this.#take({ ...step, atMs: (this.#startMs.get(id) as number) + this.#queue.now })
+    for (; this.#posted < messages.length; this.#posted++) {
+      const message = messages[this.#posted] as Message
+      this.#hasCandidate ||= message.rpc.kind === 'requestVote'
+      if (!this.#startMs.has(message.to)) continue
+      if (message.replyTo !== undefined || this.#count(message, 1) <= pathCapacity) this.#queue.after(latencyMs, message)
+      else this.#count(message, -1)
+    }
+    this.#arm(id)
+  }
+
+  #count({ from, to }: Message, change: number): number {
+    const count = (this.#inFlight.get(from * 8 + to) ?? 0) + change
+    this.#inFlight.set(from * 8 + to, count)
+    return count
+  }
+
+  #arm(id: number): void {
+    const dueMs = this.#world.life(id).nextDueMs - (this.#startMs.get(id) as number)
+    if (dueMs >= (this.#armedMs.get(id) ?? Number.POSITIVE_INFINITY)) return
+    this.#armedMs.set(id, dueMs)
+    this.#queue.after(dueMs - this.#queue.now, id)
+  }
+
+  /** Returns true once the servers have done all that the trial asks. */
+  #serveClient(): boolean {
+    const { judge, commits, options } = this.#world
+    const { now } = this.#queue
+    const leader = judge.leaderAmong(this.#ids)
+    const isNew = leader !== this.#leader
+    this.#leader = leader
+    if (leader === undefined) return false
+    if (isNew) {
+      this.#leaders++
+      this.#ledSinceMs = now
+    }
+    if (options.depth === 'terms')
+      return now - this.#ledSinceMs >= stableTimeouts * options.timeoutMs && this.#lagging().length === 0
+    if (commits.latest.number >= this.#firstCommand) this.#goal ??= commits.latest.index
+    if (this.#goal !== undefined && this.#lagging().length === 0) return true
+    // A new leader may refuse commands until it has committed a no-op.
+    if (isNew || (this.#goal === undefined && now - this.#submittedMs > 4 * options.timeoutMs)) {
+      this.#submittedMs = now
+      this.#step(leader.id, { kind: 'submit', server: leader.id })
+    }
+    return false
+  }
+
+  #lagging(): number[] {
+    const { judge, commits, options } = this.#world
+    if (options.depth === 'logs') return this.#ids.filter((id) => commits.lastApplied(id) < (this.#goal ?? 0))
+    return this.#ids.filter((id) => judge.of(id).promisedTerm !== this.#leader?.term && judge.of(id).term !== this.#leader?.term)
+  }
+
+  #obstacle(): string {
+    const leader = this.#leader
+    if (this.#leaders > 5)
+      return `there have been ${this.#leaders} leaders. Do heartbeats go out in time, and reset the election timer?`
+    if (leader === undefined && !this.#hasCandidate) return 'there is no leader, and no server has sent requestVote'
+    if (leader === undefined)
+      return 'no candidate has won and sent appendEntries. Are votes granted and counted, and timeouts random?'
+    const lagging = this.#lagging().map((id) => `S${id}`)
+    const leads = `S${leader.id} leads term ${leader.term}`
+    if (this.#world.options.depth === 'terms') return `${leads}, but has no reply in that term from ${lagging.join(', ')}`
+    if (this.#goal === undefined) return `${leads}, but no server has applied a new command`
+    return `${leads} and index ${this.#goal} is committed, but not applied on ${lagging.join(', ')}`
+  }
+}
+
+function pester(world: World, name: MessageName, take: (step: Step) => boolean): void {
+  const message = world.find(name)
+  if (message === undefined || message.isAccepting) return
+  const { to, rpc, replyTo } = message
+  if (rpc.kind !== 'requestVote' && (rpc.kind === 'other' || rpc.term >= world.judge.of(to).term)) return
+  const { timeoutMs } = world.options
+  const gapMs = Math.ceil(timeoutMs / 10)
+  let isHeldBack = true
+  abridged(world, 3, () => {
+    for (let elapsedMs = 0; isHeldBack && elapsedMs < pesterTimeouts * timeoutMs; elapsedMs += gapMs) {
+      const before = world.messages.length
+      const isDelivered = take({ kind: 'deliver', message: name, atMs: world.life(to).nowMs + gapMs })
+      isHeldBack = isDelivered && world.messages.slice(before).every((sent) => sent.replyTo !== undefined && !sent.isAccepting)
+    }
+  })
+  if (!isHeldBack) return
+  const what = replyTo === undefined ? `${rpc.kind} that it refuses` : 'refusal'
+  const words = `S${to} receives the same ${what} every ${gapMs} ms, and starts no election in ${pesterTimeouts * timeoutMs} ms`
+  const advice = 'Reset the election timer only for the current leader, for a vote that you grant, and for your own election'
+  world.findings.end('election-timeout', `${words}. ${advice}`)
+}

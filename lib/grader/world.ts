@@ -1,0 +1,328 @@
+import { chanceFor } from '../sim/sim-plan.js'
+import type { Action, CrashPoint, Message, MessageName, Step } from './actions.js'
+import { Commits } from './commits.js'
+import { Findings, runEnded } from './findings.js'
+import { runningNow, setRunning } from './globals.js'
+import { Judge } from './judge.js'
+import { Life } from './life.js'
+import { limits } from './limits.js'
+import { commandOf, isAccepting, isFields, isIndex, readRequest, snapshotOf } from './rpc.js'
+import { clip, show, showError, showState } from './show.js'
+import type { Story } from './story.js'
+import { type Activity, activityOf, type Subject } from './subject.js'
+
+export interface WorldOptions {
+  readonly subject: Subject
+  readonly seed: number
+  readonly size: number
+  /** The first stage judges only terms and votes. */
+  readonly depth: 'terms' | 'logs'
+  /** About the longest election timeout of the student's Raft. Every bound on simulated time is a multiple of it. */
+  readonly timeoutMs: number
+  readonly endsAt: 'mistake' | 'damage'
+  /** Whether the story tells what is stored. */
+  readonly hasCrashes: boolean
+  readonly story?: Story
+}
+
+const wakeTimeoutsMax = 4
+/** JSON of this length takes about as long to write and read as one call of the student's code. */
+const lengthPerCall = 200
+
+/** Servers that run a student's Raft, with their disks and every message that they have sent. A schedule moves it step by step. */
+export class World {
+  readonly options: WorldOptions
+  readonly ids: readonly number[]
+  readonly findings: Findings
+  readonly judge: Judge
+  readonly commits: Commits
+  readonly story: Story | undefined
+  readonly messages: Message[] = []
+  /** The steps so far, without those that did nothing. */
+  readonly steps: Action<Step>[] = []
+  commands = 0
+  /** A measure of processor time that is the same on every machine. */
+  cost = 0
+  /** The last call of the student's code. */
+  last: { readonly server: number; readonly activity: Activity } = { server: 0, activity: 'constructor' }
+  readonly #lives = new Map<number, Life>()
+  readonly #disks = new Map<number, string>()
+  readonly #sentBy = new Map<number, Message[][]>()
+  #action = 0
+  #crash: CrashPoint | undefined
+  #effects = 0
+  #requests = 0
+  #inCall = { messages: 0, prints: 0 }
+  #printedLength = 0
+
+  constructor(options: WorldOptions) {
+    this.options = options
+    this.ids = Array.from({ length: options.size }, (_, at) => at + 1)
+    this.findings = new Findings(options.endsAt)
+    this.judge = new Judge(options.size, options.depth, this.findings)
+    this.commits = new Commits(this.judge, this.findings)
+    this.story = options.story
+  }
+
+  /** @throws runEnded, as `take` does. */
+  start(): void {
+    for (const id of this.ids) this.#told(-id, id, () => this.#start(id, 0))
+  }
+
+  life(id: number): Life {
+    return this.#lives.get(id) as Life
+  }
+
+  find({ action, to, nth, method }: MessageName): Message | undefined {
+    const message = this.#sentBy.get(action)?.[to]?.[nth]
+    return message?.method === method ? message : undefined
+  }
+
+  stateOf(id: number): string {
+    return showState([this.#lives.get(id)?.raft, JSON.parse(this.#disks.get(id) ?? 'null')])
+  }
+
+  /** Returns false if the step is not possible, which happens when a schedule has been shrunk. @throws runEnded */
+  take(step: Action<Step>): boolean {
+    const id = step.kind === 'deliver' ? step.message.to : step.server
+    if (!this.#isPossible(step)) return false
+    const effectsBefore = this.#effects
+    this.steps.push(step)
+    this.#told(step.id, id, () => {
+      this.#crash = step.crash
+      if (step.atMs !== undefined) this.#runClock(id, step.atMs, () => false)
+      if (!this.life(id).isDead) this.#carryOut(id, step)
+      if (step.crash !== undefined || step.kind === 'restart') this.#restart(id, step.kind === 'restart')
+    })
+    if (step.isSkippable && this.#effects === effectsBefore) this.steps.pop()
+    return true
+  }
+
+  #isPossible(step: Step): boolean {
+    if (step.kind === 'snapshot') return this.commits.lastApplied(step.server) > this.judge.of(step.server).compacted
+    if (step.kind !== 'deliver') return true
+    const message = this.find(step.message)
+    // The callback of a request does not survive a crash.
+    return message !== undefined && (message.replyTo === undefined || message.replyTo.caller?.life === this.life(message.to))
+  }
+
+  #told(action: number, id: number, run: () => void): void {
+    const { findings, story } = this
+    const mistakeBefore = findings.mistake
+    this.#action = action
+    try {
+      run()
+    } finally {
+      story?.end(action, id, this.stateOf(id), findings.mistake === mistakeBefore ? undefined : findings.mistake?.message)
+    }
+  }
+
+  #carryOut(id: number, step: Step): void {
+    if (step.kind === 'deliver') this.#deliver(this.find(step.message) as Message)
+    else if (step.kind === 'wake') {
+      const before = this.#requests
+      this.story?.event(this.judge.leaderAmong([id]) === undefined ? 'times out' : 'runs its timer')
+      this.#runClock(id, this.life(id).nowMs + wakeTimeoutsMax * this.options.timeoutMs, () => this.#requests > before)
+    } else if (step.kind === 'submit') {
+      const command = commandOf(++this.commands)
+      this.story?.event(`receives the command ${command}`)
+      this.#callMethod(id, 'clientRequest', command)
+    } else if (step.kind === 'snapshot') {
+      const index = this.commits.lastApplied(id)
+      this.story?.event(`takes a snapshot through index ${index}`)
+      this.#callMethod(id, 'takeSnapshot', index, snapshotOf(index))
+      this.judge.of(id).compacted = index
+    }
+  }
+
+  #runClock(id: number, untilMs: number, isDone: () => boolean): void {
+    const life = this.life(id)
+    while (life.nextDueMs <= untilMs && !life.isDead) {
+      if (isDone() && life.nextDueMs > life.nowMs) return
+      this.#call(id, 'a timer', life.takeTimer())
+    }
+    if (!isDone()) life.nowMs = Math.max(life.nowMs, untilMs)
+  }
+
+  #deliver(message: Message): void {
+    const { from, to, method, rpc, replyTo } = message
+    this.story?.delivery(message)
+    message.deliveries++
+    this.cost += message.json.length / lengthPerCall
+    const fields: unknown = JSON.parse(message.json)
+    if (replyTo !== undefined) {
+      const leadership = this.judge.leaders.of(this.judge.of(to).ledTerm)
+      if (leadership !== undefined && message.isAccepting && rpc.kind !== 'requestVote' && rpc.term < leadership.term)
+        leadership.staleReplyTerm = rpc.term
+      this.#call(to, 'the callback for a reply', () => replyTo.caller?.onReply(fields))
+      return
+    }
+    const life = this.life(to)
+    const arrival = this.judge.arrived(to, rpc)
+    let hasReplied = false
+    const reply = this.#effect(to, life, 'reply', (results: unknown) => {
+      hasReplied = true
+      if (!isFields(results) || (rpc.kind !== 'other' && !isIndex(results.term)))
+        return this.#refuse(to, `replies to ${method} with ${show(results)}. Expected an object with the term`)
+      const accepts = isAccepting(rpc, results)
+      this.story?.effect(`replies ${show(results)}`)
+      this.#post(to, from, results, { method, rpc, replyTo: message, isAccepting: accepts, caller: undefined })
+      if (accepts) this.judge.accepted(to, from, rpc, arrival, results)
+      else if (rpc.kind !== 'other') this.judge.refused(to, results.term as number)
+    })
+    const returned = this.#callMethod(to, method, fields, reply)
+    if (!hasReplied && isFields(returned) && 'term' in returned) this.#call(to, activityOf(method), () => reply(returned))
+  }
+
+  #restart(id: number, isWholeStep: boolean): void {
+    const { nowMs } = this.life(id)
+    this.life(id).isDead = true
+    this.#crash = undefined
+    this.judge.restarted(id)
+    this.commits.restarted(id)
+    if (isWholeStep) this.story?.event('crashes')
+    else this.story?.effect('crashes')
+    this.story?.effect(`restarts from ${this.#disks.has(id) ? show(JSON.parse(this.#disks.get(id) as string)) : 'an empty disk'}`)
+    this.#start(id, nowMs)
+  }
+
+  #start(id: number, nowMs: number): void {
+    const life = new Life({
+      nowMs,
+      random: chanceFor(this.options.seed, id + 8 * this.judge.of(id).restarts),
+      print: (values) => this.#print(id, values),
+      refuse: ({ property, message }) => this.findings.end(property, `S${id} ${message}`),
+    })
+    this.#lives.set(id, life)
+    this.#call(id, 'constructor', () => {
+      life.raft = new this.options.subject.Raft(this.#host(id, life))
+    })
+  }
+
+  /** All that the student's code can do to the world. */
+  #host(id: number, life: Life): object {
+    const { judge, commits, story } = this
+    const peers = this.ids.filter((other) => other !== id)
+    const hasLogs = this.options.depth === 'logs'
+    const refuse = (words: string): never => this.#refuse(id, words)
+    const indexFor = (name: string, index: unknown): number =>
+      isIndex(index) ? index : refuse(`calls host.${name} with the index ${show(index)}. Expected a whole number`)
+    return {
+      id,
+      peers: [...peers],
+      call: this.#effect(id, life, 'call', (to: number, method: unknown, args: unknown, onReply: unknown = () => undefined) => {
+        if (!peers.includes(to)) refuse(`calls host.call for the server ${show(to)}. Expected one of the numbers in host.peers`)
+        if (typeof method !== 'string' || !isFields(args) || typeof onReply !== 'function')
+          return refuse('calls host.call wrongly. Expected a peer, the name of a method, an object and a function')
+        const { rpc, contents } = readRequest(method, args, this.options.depth, refuse)
+        const caller = { life, onReply: onReply as (reply: unknown) => void }
+        if (story !== undefined && rpc.kind === 'appendEntries' && judge.leaders.of(rpc.term)?.id !== id)
+          story.effect(`leads term ${rpc.term}`)
+        story?.listed(`sends ${clip(method, 40)} to `, `S${to}`)
+        this.#requests++
+        this.#post(id, to, args, { method, rpc, replyTo: undefined, isAccepting: false, caller })
+        judge.requested(id, rpc, contents)
+        commits.declared(id, rpc.term, contents.leaderCommit)
+      }),
+      load: (): unknown => JSON.parse(this.#disks.get(id) ?? 'null'),
+      store: this.#effect(id, life, 'store', (state: unknown) => {
+        if (this.options.hasCrashes) story?.effect('stores')
+        this.#disks.set(id, this.#encode(id, state))
+      }),
+      apply: this.#effect(id, life, 'apply', (index: unknown, command: unknown) => {
+        if (!hasLogs) return
+        story?.listed('applies index ', show(index))
+        commits.applied(id, indexFor('apply', index), command)
+      }),
+      restore: this.#effect(id, life, 'apply', (index: unknown, data: unknown) => {
+        if (index !== 0) story?.effect(`restores the snapshot through index ${show(index)}`)
+        commits.restored(id, indexFor('restore', index), data)
+        judge.of(id).compacted = index as number
+      }),
+    }
+  }
+
+  #effect<Args extends unknown[]>(id: number, life: Life, kind: CrashPoint, run: (...args: Args) => void) {
+    return (...args: Args): void => {
+      if (this.findings.ending !== undefined) throw runEnded
+      const running = runningNow()
+      if (running !== life)
+        running?.refuse({ property: 'interface', message: "uses another server's host. Keep all state in the object" })
+      if (life.isDead) return
+      this.#effects++
+      run(...args)
+      if (this.#crash === kind) this.life(id).isDead = true
+    }
+  }
+
+  #post(from: number, to: number, fields: unknown, rest: Omit<Message, 'name' | 'from' | 'to' | 'json' | 'deliveries'>): void {
+    if (++this.#inCall.messages > limits.messagesPerCall)
+      this.findings.end('flood', `S${from} sends more than ${limits.messagesPerCall} messages at once`)
+    const messagesMax = limits.messagesPerRun + limits.messagesPerCommand * this.commands
+    if (this.messages.length >= messagesMax)
+      this.findings.end(
+        'flood',
+        `the servers send more than ${messagesMax} messages in one run. Does every reply cause a request?`,
+      )
+    const sent = this.#sentBy.get(this.#action) ?? []
+    this.#sentBy.set(this.#action, sent)
+    sent[to] ??= []
+    const name = { action: this.#action, to, nth: sent[to].length, method: rest.method }
+    const message = { name, from, to, json: this.#encode(from, fields), deliveries: 0, ...rest }
+    sent[to].push(message)
+    this.messages.push(message)
+  }
+
+  #encode(id: number, value: unknown): string {
+    const json = JSON.stringify(value ?? null) ?? 'null'
+    this.cost += 1 + json.length / lengthPerCall
+    if (json.length > limits.jsonLength) this.findings.end('flood', `S${id} sends or stores more than 1 MB at once`)
+    return json
+  }
+
+  #print(id: number, values: readonly unknown[]): void {
+    for (const value of values) if (typeof value === 'string') this.#printedLength += value.length
+    if (++this.#inCall.prints > limits.printsPerCall)
+      this.findings.end('flood', `S${id} prints more than ${limits.printsPerCall} lines at once`)
+    if (this.#printedLength > limits.printedLengthPerRun)
+      this.findings.end('flood', 'the servers print more than 16 MB in one run')
+    if (!this.life(id).isDead) this.story?.print(values)
+  }
+
+  #refuse(id: number, words: string): never {
+    return this.findings.end('interface', `S${id} ${words}`)
+  }
+
+  #callMethod(id: number, name: string, ...args: unknown[]): unknown {
+    const { raft } = this.life(id)
+    return this.#call(id, activityOf(name), () => {
+      const method: unknown = Reflect.get(raft, name)
+      return typeof method === 'function' ? method.apply(raft, args) : this.#refuse(id, `has no method ${clip(name, 40)}`)
+    })
+  }
+
+  /** The only door into the student's code. */
+  #call(id: number, activity: Activity, run: () => unknown): unknown {
+    const { subject, seed } = this.options
+    const life = this.life(id)
+    let returned: unknown
+    this.cost++
+    this.last = { server: id, activity }
+    this.#inCall = { messages: 0, prints: 0 }
+    subject.onCall?.(seed, id, activity)
+    setRunning(life)
+    try {
+      returned = run()
+    } catch (error) {
+      if (this.findings.ending === undefined && !life.isDead) {
+        this.story?.effect('throws')
+        this.findings.end('error', `S${id} throws in ${activity}: ${showError(error, subject.source)}`)
+      }
+    } finally {
+      setRunning(undefined)
+    }
+    if (this.findings.ending !== undefined) throw runEnded
+    if (life.hasMadePromise) this.#refuse(id, `uses a promise or an async function in ${activity}. Use callbacks and timers`)
+    return returned
+  }
+}

@@ -1,0 +1,83 @@
+/** The scripted seeds come first, so a few of them prove much. mutants.test.ts runs all seeds, for every style and mistake. */
+import t from 'tap'
+import { claims, stages } from '../../lib/grader/report.js'
+import { shrinkSchedule } from '../../lib/grader/shrink.js'
+import { starter } from '../../lib/grader/starter.js'
+import { page } from '../documents.js'
+import { type Edit, edited, gradeHere, mistakes, plain, styles, ticking } from './rafts.js'
+
+t.test('correct Rafts of every style pass', async (t) => {
+  for (const [style, source] of Object.entries({ ...styles, ticking }))
+    for (const stage of stages) {
+      t.equal((await gradeHere(source, stage, 7)).failure, null, `${style}: ${stage}`)
+      t.equal((await gradeHere(source, stage, 3, 100)).failure, null, `${style}: ${stage}, random faults`)
+    }
+})
+
+t.test('each mistake fails its stage, with a short story that points at the rule', async (t) => {
+  for (const [name, { stage, rule, edits }] of Object.entries(mistakes)) {
+    const { failure } = await gradeHere(edited(plain, ...edits), stage, 25)
+    t.equal((failure?.mistake ?? failure)?.property, rule, name)
+    t.ok(failure !== null && failure.story.length > 0 && failure.story.length <= 40, `${name}: the story is short`)
+    t.equal(failure?.story.filter((step) => step.mistake !== undefined).length, failure?.mistake === null ? 0 : 1)
+  }
+})
+
+t.test('one seed replays the same story, with what the code has printed', async (t) => {
+  const printing: Edit = ['this.currentTerm++', "this.currentTerm++; console.log('at %d', Date.now(), Math.random())"]
+  const source = edited(plain, printing, ['&& isFree', ''])
+  const result = await gradeHere(source, 'election')
+  t.match(result.failure?.story[0], { text: 'S1 times out; sends requestVote to S2, S3', printed: [/^at \d+ 0\.\d+$/] })
+  t.strictSame(await gradeHere(source, 'election', 1, result.failure?.seed ?? 0), result)
+})
+
+t.test('the starter runs, and fails because nobody campaigns', async (t) => {
+  t.match((await gradeHere(starter, 'election', 1)).failure, { property: 'liveness', message: /no server has sent requestVote/ })
+})
+
+t.test('a stage needs nothing of the later ones', async (t) => {
+  const forgetful = edited(plain, ['this.host.store(', 'void ('], ['installSnapshot(args', 'unused(args'])
+  t.equal((await gradeHere(forgetful, 'replication', 14)).failure, null)
+})
+
+t.test('code that misbehaves fails with the reason', async (t) => {
+  const cases = [
+    ['null.length', 'error', /^S1 throws in clientRequest: TypeError: .*raft\.mjs:\d+/],
+    ["throw 'no'", 'error', /clientRequest: "no"$/],
+    ['this.clientRequest(command)', 'error', /RangeError/],
+    ['try { process.exit(0) } catch {}', 'exit', /process\.exit/],
+    ["for (;;) console.log('x')", 'flood', /1000 lines/],
+    ["for (;;) process.stdout.write('x'.repeat(1e5))", 'flood', /16 MB/],
+    ["for (;;) this.host.call(2, 'gossip', {})", 'flood', /2000 messages/],
+    ['for (;;) setTimeout(() => {}, 1)', 'flood', /timers/],
+    ["this.host.store('x'.repeat(2e6))", 'flood', /1 MB/],
+    ['Promise.resolve()', 'interface', /promise/],
+    ["this.host.call('2', 'requestVote', {})", 'interface', /host\.peers/],
+    ["this.host.call(2, 'appendEntries', { term: 1, prevLogIndex: -1 })", 'interface', /prevLogIndex: -1/],
+    ["this.host.call(2, 'gossip', {})", 'interface', /has no method gossip/],
+  ] as const
+  for (const [code, property, message] of cases) {
+    const source = edited(plain, ['clientRequest(command) {', `clientRequest(command) { ${code};`])
+    t.match((await gradeHere(source, 'replication', 1)).failure, { property, message }, code)
+  }
+})
+
+t.test('shrinking keeps only the actions that the failure needs, and stops at its budget', async (t) => {
+  const schedule = Array.from({ length: 100 }, (_, at) => at)
+  const fails = (left: readonly number[]) => ([3, 50, 51, 97].every((each) => left.includes(each)) ? left : undefined)
+  t.strictSame(
+    shrinkSchedule(schedule, fails, () => true),
+    [3, 50, 51, 97],
+  )
+  t.strictSame(
+    shrinkSchedule(schedule, fails, () => false),
+    schedule,
+  )
+})
+
+t.test('the manual names every property', async (t) => {
+  t.strictSame(
+    Object.keys(claims).filter((name) => !page('guides/your-own-raft').includes(`\`${name}\``)),
+    [],
+  )
+})
