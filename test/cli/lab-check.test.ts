@@ -99,7 +99,8 @@ t.test('a link is solved, unsolved or invalid, and wrong usage is refused', asyn
     code: 1,
     out: '{"passed":false,"outcome":"unsolved"',
   })
-  t.match(await lab(dir, 'check', 'raft.mjs', '--challenge', 'two-leaders'), { code: 2, out: '✖ invalid' })
+  t.match(await lab(dir, 'check', 'raft.mjs', '--challenge', 'two-leaders'), { code: 1, out: '✖ unsolved' })
+  t.match(await lab(dir, 'check', '#script=0:explode'), { code: 2, out: '✖ invalid' })
   t.match(await lab(dir, 'check', link('400:split:1'), '--course', 'none.yaml'), { code: 2, err: 'none.yaml' })
   t.match(await lab(dir, 'check', link('400:split:1'), '--seed', '1'), { code: 2, err: 'applies to a file' })
   t.match(await lab(dir, 'check', 'none.mjs'), { code: 2, err: 'cannot read none.mjs' })
