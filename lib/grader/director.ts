@@ -216,9 +216,13 @@ export class Director {
   campaign(id: number): Message[] {
     const isBallot = ({ from, rpc, replyTo }: Message): boolean =>
       from === id && rpc.kind === 'requestVote' && replyTo === undefined
+    const { judge } = this.world
+    // A reply with a later term would end the pre-vote, and two candidates would never share a term.
+    const notAhead = this.allBut(id).filter((other) => judge.of(other).term <= judge.of(id).term)
+    const asked = notAhead.length + 1 >= judge.majority ? notAhead : this.allBut(id)
     this.loseAll()
     this.wake(id)
-    this.flow(id, this.allBut(id), { only: ({ rpc }) => rpc.kind === 'other', until: () => this.pending(isBallot).length > 0 })
+    this.flow(id, asked, { only: ({ rpc }) => rpc.kind === 'other', until: () => this.pending(isBallot).length > 0 })
     return this.pending(isBallot)
   }
 }

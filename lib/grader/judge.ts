@@ -176,6 +176,8 @@ export class Judge {
       this.#findings.brokeRule('one-vote', `${words}. ${advice}`)
     }
     server.votes.set(term, { candidate, restarts: server.restarts })
+    // A repeated vote promises nothing new, although the voter's log may have grown since.
+    if (earlier?.candidate === candidate) return
     if (logTerm > own.term || (logTerm === own.term && index >= own.index)) return
     const theirs = showTip({ index, term: logTerm })
     const words = `S${server.id} votes for S${candidate}, whose log ${theirs}, although it has vouched for a log that ${showTip(own)}`

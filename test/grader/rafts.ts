@@ -1,5 +1,6 @@
 /** Correct Rafts, and the mistakes that students make in them. All are edits of the Raft on the course's page of answers. */
-import { replaceGlobals } from '../../lib/grader/globals.js'
+import { runInNewContext } from 'node:vm'
+import { replaceGlobals, setRunning } from '../../lib/grader/globals.js'
 import { TopLevel } from '../../lib/grader/load.js'
 import { type Property, type Stage, type StageResult, seedsDefault } from '../../lib/grader/report.js'
 import { runStage } from '../../lib/grader/stage.js'
@@ -41,6 +42,28 @@ export const styles = {
     ['<= this.currentTerm) return\n', '<= this.currentTerm) return\nthis.resetElectionTimer()\n'],
   ),
 } as const
+
+/** Asks before each election whether it could win (thesis §9.6). The pre-vote has its own comparison of the logs. */
+export const preVoting = edited(
+  plain,
+  ["'leader') this.startElection()", "'leader') this.poll()"],
+  [
+    '  startElection() {',
+    `preVote({ term, index, logTerm }, reply) {
+      const own = this.termAt(this.lastLogIndex())
+      reply({ term: this.currentTerm, ok: term >= this.currentTerm && (logTerm - own || index - this.lastLogIndex()) >= 0 })
+    }
+    poll() {
+      const [term, index, yes] = [this.currentTerm, this.lastLogIndex(), new Set([this.host.id])]
+      for (const peer of this.host.peers)
+        this.host.call(peer, 'preVote', { term, index, logTerm: this.termAt(index) }, (results) => {
+          this.observeTerm(results.term)
+          if (results.ok && term === this.currentTerm && this.isMajority(yes.add(peer).size)) this.startElection()
+        })
+    }
+    startElection() {`,
+  ],
+)
 
 export const ticking = read('test/data/rafts/ticking.mjs')
 
@@ -156,17 +179,17 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
   'no compaction': mistake('snapshots', 'compaction', ['this.compact(index, this.termAt(index), data)', '']),
 }
 
-/** Runs a stage in this process, without the limits on time and memory. */
+/** Runs a stage in this process, without the grader's limits. No timer can end an endless loop here, but the `vm` module can. */
 export async function gradeHere(source: string, stage: Stage, count = seedsDefault, from = 1): Promise<StageResult> {
   const url = `data:text/javascript;base64,${Buffer.from(`${source}\n//# sourceURL=file:///raft.mjs`).toString('base64')}`
   const exported = (await import(url)) as { Raft?: Subject['Raft']; default: Subject['Raft'] }
+  const subject = { Raft: exported.Raft ?? exported.default, source: 'file:///raft.mjs' }
+  const run = (): StageResult => runStage(subject, { stage, seeds: { from, count }, isTraced: false })
   const restore = replaceGlobals(new TopLevel())
   try {
-    return runStage(
-      { Raft: exported.Raft ?? exported.default, source: 'file:///raft.mjs' },
-      { stage, seeds: { from, count }, isTraced: false },
-    )
+    return runInNewContext('run()', { run }, { timeout: 120_000 }) as StageResult
   } finally {
+    setRunning(undefined)
     restore()
   }
 }

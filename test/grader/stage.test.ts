@@ -4,10 +4,12 @@ import { claims, stages } from '../../lib/grader/report.js'
 import { shrinkSchedule } from '../../lib/grader/shrink.js'
 import { starter } from '../../lib/grader/starter.js'
 import { page } from '../documents.js'
-import { type Edit, edited, gradeHere, mistakes, plain, styles, ticking } from './rafts.js'
+import { type Edit, edited, gradeHere, mistakes, plain, preVoting, styles, ticking } from './rafts.js'
+
+t.setTimeout(180_000)
 
 t.test('correct Rafts of every style pass', async (t) => {
-  for (const [style, source] of Object.entries({ ...styles, ticking }))
+  for (const [style, source] of Object.entries({ ...styles, ticking, preVoting }))
     for (const stage of stages) {
       t.equal((await gradeHere(source, stage, 7)).failure, null, `${style}: ${stage}`)
       t.equal((await gradeHere(source, stage, 3, 100)).failure, null, `${style}: ${stage}, random faults`)
@@ -33,6 +35,19 @@ t.test('one seed replays the same story, with what the code has printed', async 
 
 t.test('the starter runs, and fails because nobody campaigns', async (t) => {
   t.match((await gradeHere(starter, 'election', 1)).failure, { property: 'liveness', message: /no server has sent requestVote/ })
+})
+
+t.test('a voter may repeat its vote without comparing logs again', async (t) => {
+  const repeating = edited(plain, ['&& isUpToDate', '&& (isUpToDate || this.votedFor === args.candidateId)'])
+  t.equal((await gradeHere(repeating, 'replication', 40, 85)).failure, null)
+})
+
+t.test('a pre-vote hides no mistake in the real vote', async (t) => {
+  for (const name of ['two votes in a term', 'no up-to-date check', 'a vote that is not stored']) {
+    const { stage, rule, edits } = mistakes[name]!
+    const { failure } = await gradeHere(edited(preVoting, ...edits), stage, 70)
+    t.equal((failure?.mistake ?? failure)?.property, rule, name)
+  }
 })
 
 t.test('a stage needs nothing of the later ones', async (t) => {

@@ -1,5 +1,5 @@
 import { pick } from '../../base/random.js'
-import type { Scenario } from '../director.js'
+import { addressedTo, type Scenario } from '../director.js'
 
 /** With a no-op, Figure 8 needs more old entries than one message carries. The largest backlog exceeds common limits. */
 const backlogs = [1, 1, 5, 2, 20, 3, 130]
@@ -47,8 +47,12 @@ export const replicationScenarios: readonly Scenario[] = [
       const { a, b, voters } = d.cast
       d.install(a)
       d.commit(a, d.allBut(a), d.some(0, 2))
+      // A pre-vote would stop the candidate after the commit. So the last rounds let it pass its pre-vote before.
+      if (d.round >= 10) for (const voter of voters) d.wait(voter, 2 * d.world.options.timeoutMs)
+      const early = d.round >= 8 ? addressedTo(d.campaign(b), voters) : []
       d.commit(a, voters)
       d.sound(a)
+      for (const request of early) d.exchange(request)
       d.elect(b, voters)
     },
   },
