@@ -1,4 +1,6 @@
 /** Replaces time, chance, timers and output, so that a run depends only on its seed. This is no sandbox. */
+import { syncBuiltinESMExports } from 'node:module'
+import timers from 'node:timers'
 import { promiseHooks } from 'node:v8'
 import type { Finding } from './report.js'
 
@@ -16,6 +18,7 @@ export interface Runtime {
 /** Not 0, so that code may use 0 for "never". */
 const epochMs = Date.UTC(2014, 5, 19)
 const printers = ['log', 'info', 'debug', 'warn', 'error', 'trace', 'dir', 'table'] as const
+const timerFunctions = ['setTimeout', 'setInterval', 'setImmediate', 'clearTimeout', 'clearInterval', 'clearImmediate'] as const
 
 let running: Runtime | undefined
 
@@ -55,6 +58,9 @@ export function replaceGlobals(outside: Runtime): () => void {
   for (const name of ['setImmediate', 'queueMicrotask']) replace(globalThis, name, soon)
   for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate'])
     replace(globalThis, name, (handle: unknown) => runtime().clearTimer(handle))
+  // Editors add an import from node:timers unasked.
+  for (const name of timerFunctions) replace(timers, name, globalThis[name])
+  syncBuiltinESMExports()
   // Node's own code needs the real one while it loads the file.
   replace(process, 'nextTick', (callback: Callback, ...values: unknown[]) => (running ? soon : nextTick)(callback, ...values))
   replace(process, 'exit', () => runtime().refuse({ property: 'exit', message: 'calls process.exit()' }))
@@ -67,5 +73,6 @@ export function replaceGlobals(outside: Runtime): () => void {
   undo.push(promiseHooks.onInit(() => running?.madePromise()) as () => void)
   return () => {
     for (const each of undo.reverse()) each()
+    syncBuiltinESMExports()
   }
 }

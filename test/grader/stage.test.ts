@@ -50,6 +50,18 @@ t.test('a pre-vote hides no mistake in the real vote', async (t) => {
   }
 })
 
+t.test('timers that are imported from node:timers are simulated too', async (t) => {
+  const importing = `import { clearTimeout, setInterval, setTimeout } from 'node:timers'\n${plain}`
+  t.equal((await gradeHere(importing, 'election', 2)).failure, null)
+})
+
+t.test('a follower that applies entries from a timer is caught with an old snapshot', async (t) => {
+  const learned = 'Math.min(leaderCommit, prevLogIndex + entries.length)'
+  const later: Edit = [`this.commit(${learned})`, `setTimeout(() => this.commit(${learned}), 30)`]
+  const source = edited(plain, later, ...mistakes['an old snapshot installed']!.edits)
+  t.match((await gradeHere(source, 'snapshots', 1)).failure, { message: /has already applied/ })
+})
+
 t.test('a stage needs nothing of the later ones', async (t) => {
   const forgetful = edited(plain, ['this.host.store(', 'void ('], ['installSnapshot(args', 'unused(args'])
   t.equal((await gradeHere(forgetful, 'replication', 14)).failure, null)

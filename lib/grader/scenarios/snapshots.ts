@@ -10,7 +10,7 @@ export const snapshotScenarios: readonly Scenario[] = [
       d.commit(a, [b])
       const old = d.world.messages.filter(isSnapshotRequest)
       d.commit(a, [b, ...voters.slice(1)], d.some(1, 2))
-      if (d.round % 4 < 3) d.heartbeat(a, [b])
+      if (d.round % 4 < 3) letApply(d)
       if (d.round > 1 && d.chance(0.5)) d.snapshot(b)
       for (const request of old.slice(0, 1)) d.deliver(request)
       if (d.round > 1 && d.chance(0.5)) d.restart(b)
@@ -33,7 +33,7 @@ export const snapshotScenarios: readonly Scenario[] = [
       for (const request of slow) d.exchange(request)
       d.loseAll()
       d.commit(a, [b, ...voters.slice(1)], d.some(1, 2))
-      if (d.round % 4 < 3) d.heartbeat(a, [b])
+      if (d.round % 4 < 3) letApply(d)
       for (const request of late) d.deliver(request)
       d.elect(b, d.allBut(a))
     },
@@ -91,6 +91,13 @@ export const snapshotScenarios: readonly Scenario[] = [
 
 function isSnapshotRequest({ rpc, replyTo }: Message): boolean {
   return rpc.kind === 'installSnapshot' && replyTo === undefined
+}
+
+/** `b` learns the leader's commitIndex, and gets a moment in case it applies entries from a timer. */
+function letApply(d: Director): void {
+  const { a, b } = d.cast
+  d.heartbeat(a, [b])
+  d.wait(b, Math.ceil(d.world.options.timeoutMs / 8))
 }
 
 /** The leader commits without `b`, and takes a snapshot. */
