@@ -5,11 +5,8 @@ import { pause } from '../../base/pause.js'
 import { LogPosition } from '../../contract/log-position.js'
 import { isSearch, searchLimit, sizeOf } from '../../contract/log-search.js'
 import type { LogLine, LogRequest } from '../../contract/logs.js'
-import { Channel, cutLine, noticeLine, sorted, waitingCharsMax } from './merge-logs.js'
+import { Channel, cutLine, noticeLine, retryMs, sorted, waitingCharsMax } from './merge-logs.js'
 import type { ControlWorld } from './world.js'
-
-/** A followed log asks a node again this long after it has lost the node. */
-const retryMs = 1_000
 
 /** Without `follow`, the lines are sorted by time. With `follow`, nodes that join or return are included. */
 export async function* accessLogs(

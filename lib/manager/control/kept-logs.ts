@@ -44,7 +44,7 @@ export async function* keptLogs(
   request: LogRequest,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<LogLine> {
-  const { store, agentLogs, clock } = world
+  const { store, agentLogs: open, clock } = world
   const askedMs = clock.wallMs()
   const searches = isSearch(request)
   const tasks = scope.tasks()
@@ -67,8 +67,7 @@ export async function* keptLogs(
   if (!searches && !request.follow) {
     // A node of an earlier release has only the lines of listed tasks.
     const onOlder = () => tasks.filter(({ node }) => byNode.get(node)?.isOlder)
-    const open = (task: string, node: string, stop: AbortSignal) => agentLogs(node, task, request, stop)
-    for await (const line of mergeLogs({ store, tasks: onOlder, open }, request, signal)) apart.add(line)
+    for await (const line of mergeLogs({ store, clock, tasks: onOlder, open }, request, signal)) apart.add(line)
     for (const task of tasks) {
       const { node, failure, isOlder } = byNode.get(task.node) ?? {}
       if (node && failure !== undefined && !isOlder) apart.add(unavailableLine(taskId(task), node.name, failure))
@@ -88,14 +87,14 @@ export async function* keptLogs(
   if (results.some(({ isCut }) => isCut) || answers.some(({ cut }) => cut === 'full')) yield cutLine()
   if (!request.follow) return
   const { tail: _, ...untailed } = request
-  const open = (task: string, node: string, stop: AbortSignal) => {
+  const requestFor = (task: string, node: string): LogRequest => {
     const { beganMs, failure } = byNode.get(node) ?? {}
-    if (!answered.has(store.view().taskById(task)?.handle ?? -1)) return agentLogs(node, task, untailed, stop)
-    if (!searches && failure !== undefined && beganMs === undefined) return agentLogs(node, task, request, stop)
-    return agentLogs(node, task, { ...untailed, sinceMs: Math.max(request.sinceMs ?? 0, beganMs ?? askedMs) }, stop)
+    if (!answered.has(store.view().taskById(task)?.handle ?? -1)) return untailed
+    if (!searches && failure !== undefined && beganMs === undefined) return request
+    return { ...untailed, sinceMs: Math.max(request.sinceMs ?? 0, beganMs ?? askedMs) }
   }
   const followed = () => scope.tasks().filter(({ node }) => !(searches && byNode.get(node)?.isOlder))
-  yield* mergeLogs({ store, tasks: followed, open }, request, signal)
+  yield* mergeLogs({ store, clock, tasks: followed, requestFor, open }, request, signal)
 }
 
 function* notices(answers: readonly Answer[], extent: 'name-nodes' | 'cuts-only'): Generator<LogLine> {

@@ -21,7 +21,7 @@ export async function* logs(world: ControlWorld, asked: Params<'logs'>, context:
   // Only the leader may set `kept`: it makes a node take an id for that of a service.
   const { kept: _, ...request } = asked
   const { signal } = context
-  const { store, agentLogs } = world
+  const { store, clock, agentLogs: open } = world
   const isKept = levelOf(store.view().cluster) >= 5
   if (!isKept && (request.access || isSearch(request))) {
     const words = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} cluster level 5; see skein level show`
@@ -48,12 +48,11 @@ export async function* logs(world: ControlWorld, asked: Params<'logs'>, context:
     throw error
   }
   if (isKept && !request.untilJobEnds) return yield* keptLogs(world, scope, request, signal)
-  const open = (task: string, node: string, stop: AbortSignal) => agentLogs(node, task, request, stop)
   const isComplete = (): boolean => {
     const job = within(store.view(), context).service(request.service ?? '')
     return job === undefined || presentMode(store.view(), job).job?.state !== 'running'
   }
-  yield* mergeLogs({ store, tasks: scope.tasks, open, ...(request.untilJobEnds && { isComplete }) }, request, signal)
+  yield* mergeLogs({ store, clock, tasks: scope.tasks, open, ...(request.untilJobEnds && { isComplete }) }, request, signal)
 }
 
 /** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */

@@ -1,6 +1,10 @@
 import { setMaxListeners } from 'node:events'
+import type { Clock } from '../../base/clock.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { retry, retryClassOf } from '../../base/retry.js'
+import { LogPosition } from '../../contract/log-position.js'
 import { sizeOf } from '../../contract/log-search.js'
 import type { LogLine, LogRequest } from '../../contract/logs.js'
 import { isTerminal, type Task, taskId } from '../../model/task.js'
@@ -10,13 +14,18 @@ type Line = Omit<LogLine, 'task' | 'node'>
 
 export interface LogSources {
   readonly store: Pick<Store, 'view' | 'onChange'>
+  readonly clock: Clock
   /** The tasks that currently match the request. */
   tasks(): readonly Task[]
   /** Ends a followed stream: true once no further task will come. */
   isComplete?(): boolean
-  open(task: string, node: string, signal: AbortSignal): AsyncIterable<Line>
+  /** The first request for a task's lines. Default: the reader's request. */
+  requestFor?(task: string, node: string): LogRequest
+  open(node: string, task: string, request: LogRequest, signal: AbortSignal): AsyncIterable<Line>
 }
 
+/** A followed log asks a node again this long after it has lost the node. */
+export const retryMs = 1_000
 /** The buffer size for a slow reader. When the buffer is full, reading from the nodes pauses. */
 export const waitingCharsMax = 256 * 1024
 /** The size limit of one sorted answer, which is held in memory. */
@@ -24,7 +33,8 @@ export const charsMax = 256 * 1024 * 1024
 
 /**
  * Merges the logs of several tasks. Without `follow`, the lines are sorted by time and the stream ends. With `follow`, lines
- * come in arrival order, new tasks are included, and the stream ends on abort. An unreachable node is reported in a log line.
+ * come in arrival order, new tasks are included, and the stream ends on abort. An unreachable node is reported in a log line,
+ * and its followed lines resume when the node returns.
  */
 export async function* mergeLogs(
   sources: LogSources,
@@ -43,16 +53,35 @@ export async function* mergeLogs(
     const id = taskId(task)
     let isEarly = false
     const nodeName = sources.store.view().node(node)?.name ?? node
-    const named = (line: Line): LogLine => ({ ...line, task: id, node: nodeName })
-    try {
-      for await (const line of sources.open(id, node, stop.signal)) {
+    const position = new LogPosition(sources.requestFor?.(id, node) ?? request)
+    let isReported = false
+    const read = async (): Promise<void> => {
+      for await (const each of sources.open(node, id, position.request(), stop.signal)) {
         if (stop.signal.aborted) return // leaving the loop ends the source too
-        await lines.push(named(line))
+        const line = { ...each, task: id, node: nodeName }
+        isReported = false
+        if (position.isNew(line)) await lines.push(line)
       }
+    }
+    /** Rethrows an error that another attempt would not mend. */
+    const awaitNode = async (error: unknown): Promise<void> => {
+      // A restarted peer has to receive its tasks again.
+      const isPassing =
+        retryClassOf(error) !== undefined || (isReported && isUnreceived(error, sources.store.view().taskById(id)))
+      if (!request.follow || !isPassing || stop.signal.aborted) throw error
+      if (!isReported) await lines.push(unavailableLine(id, nodeName, messageOf(error)))
+      isReported = true
+      do {
+        await pause(sources.clock, retryMs, stop.signal)
+        if (stop.signal.aborted || sources.store.view().taskById(id) === undefined || sources.isComplete?.()) throw error
+      } while (sources.store.view().node(node)?.state === 'down')
+    }
+    try {
+      await retry(read, awaitNode)
     } catch (error) {
-      if (stop.signal.aborted) return
+      if (stop.signal.aborted || isReported) return
       // The node has not received the task yet, so there are no logs. The task's next change triggers a retry.
-      isEarly = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && !isTerminal(task.observed)
+      isEarly = isUnreceived(error, task)
       if (isEarly) return
       await lines.push(unavailableLine(id, nodeName, messageOf(error)))
     } finally {
@@ -86,6 +115,10 @@ export async function* mergeLogs(
     signal?.removeEventListener('abort', onAbort)
     stop.abort()
   }
+}
+
+function isUnreceived(error: unknown, task: Task | undefined): boolean {
+  return isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && task !== undefined && !isTerminal(task.observed)
 }
 
 /**

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
+import { systemClock } from '../../../lib/base/system.js'
 import type { LogLine } from '../../../lib/contract/logs.js'
 import { type LogSources, mergeLogs } from '../../../lib/manager/control/merge-logs.js'
 import type { Task } from '../../../lib/model/task.js'
@@ -16,7 +17,7 @@ function world(lines: Readonly<Record<string, AsyncIterable<Line> | Error>>, fir
   let listener = (): void => undefined
   const sources: LogSources = {
     store: {
-      view: () => ({ node: (id: string) => ({ name: id.toUpperCase() }) }) as never,
+      view: () => ({ node: (id: string) => ({ name: id.toUpperCase() }), taskById: () => tasks[0] }) as never,
       onChange: (act) => {
         listener = () => act([], 0)
         return () => {
@@ -24,8 +25,9 @@ function world(lines: Readonly<Record<string, AsyncIterable<Line> | Error>>, fir
         }
       },
     },
+    clock: Object.assign(Object.create(systemClock), { after: (_ms: number, act: () => void) => systemClock.after(0, act) }),
     tasks: () => tasks,
-    open: (id) => {
+    open: (_node, id) => {
       const found = lines[id]
       if (found === undefined || found instanceof Error) throw found ?? new Error(`no lines of ${id}`)
       return found
@@ -117,6 +119,29 @@ t.test('a task that its node has not received yet is retried silently at the nex
   t.match(await next, { value: { text: 'a' } })
   stop.abort()
   t.match(await found.next(), { done: true })
+})
+
+t.test('followed lines resume after a lost link, with one notice and each line once', async (t) => {
+  const lost = new SkeinError('ERR_SKEIN_LINK_LOST', 'lost', { node: 'n1' })
+  const early = new SkeinError('ERR_SKEIN_NOT_FOUND', 'not here yet', { kind: 'task', ref: first })
+  const attempts = [[line(1, 'a'), lost], [lost], [early], [line(1, 'a'), line(1, 'b'), line(2, 'c')]]
+  const tails: (number | undefined)[] = []
+  const open: LogSources['open'] = async function* (_node, _task, { tail }) {
+    tails.push(tail)
+    for (const each of attempts.shift() ?? []) {
+      if (each instanceof Error) throw each
+      yield each
+    }
+  }
+  const sources = { ...world({}, [task(1, 'n1')]).sources, open, isComplete: () => attempts.length === 0 }
+  const notice = `N1 [skein] the lines of ${first} on N1 are unavailable: lost`
+  t.same(await texts(mergeLogs(sources, { follow: true, tail: 1 }, undefined)), ['N1 a', notice, 'N1 b', 'N1 c'])
+  t.same(tails, [1, undefined, undefined, undefined])
+})
+
+t.test('the log of a complete job ends, although a node stays away', async (t) => {
+  const { sources } = world({ [first]: new SkeinError('ERR_SKEIN_LINK_LOST', 'lost', { node: 'n1' }) }, [task(1, 'n1')])
+  t.match(await texts(mergeLogs({ ...sources, isComplete: () => true }, { follow: true }, undefined)), [/unavailable: lost/])
 })
 
 t.test('a reader that stops reading stops the writers: no queue grows', async (t) => {
