@@ -4,6 +4,7 @@ import { actionsOf } from '../../lib/docker-api/containers/events.js'
 import { ExecBook } from '../../lib/docker-api/containers/exec-book.js'
 import { type Container, containerOf } from '../../lib/docker-api/containers/identity.js'
 import { lineBytes, logAskOf } from '../../lib/docker-api/containers/log-format.js'
+import { isAbout } from '../../lib/docker-api/containers/logs.js'
 import { detailsOf, durationText, summaryOf } from '../../lib/docker-api/containers/present.js'
 import { Filters } from '../../lib/docker-api/filters.js'
 import type { ShownService } from '../../lib/docker-api/present-service.js'
@@ -181,4 +182,9 @@ t.test('the book of commands forgets the oldest that do not run', async (t) => {
   t.equal(book.get(running.id), running)
   t.throws(() => book.get(created.id), { name: 'DockerError', status: 404 })
   t.throws(() => add('x'.repeat(300_000)), { name: 'DockerError', status: 400 })
+})
+
+t.test('the log of a task has no notice about another node', async (t) => {
+  const isShown = (notice: 'unanswered' | 'cut', node: string) => isAbout({ nodeName: 'h3' }, { notice, node })
+  t.same([isShown('unanswered', 'h1'), isShown('unanswered', 'h3'), isShown('cut', '')], [false, true, true])
 })

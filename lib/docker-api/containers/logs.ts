@@ -33,7 +33,12 @@ export function logRoutes(world: ApiWorld, finder: ContainerFinder): readonly Ro
       const ask = logAskOf(request.query)
       const { task, template } = await finder.find(request)
       const lines = linesOfTask(world, task, ask, request.signal)
-      return answer(request, { ask, lines, isRaw: template.container?.tty ?? false, detailsOf: () => '' })
+      return answer(request, {
+        ask,
+        lines,
+        isRaw: template.container?.tty ?? false,
+        detailsOf: (line) => (isAbout(task, line) ? '' : undefined),
+      })
     }),
     route('GET /tasks/{id}/logs', async (request) => {
       const ask = logAskOf(request.query)
@@ -41,7 +46,7 @@ export function logRoutes(world: ApiWorld, finder: ContainerFinder): readonly Ro
       const shown = await shownServicesOf(world).find(task.service)
       const isRaw = (containerOf(task, shown)?.template ?? shown?.service.spec.task)?.container?.tty ?? false
       const lines = linesOfTask(world, task, ask, request.signal)
-      return answer(request, { ask, lines, isRaw, detailsOf: () => detailsOf(task) })
+      return answer(request, { ask, lines, isRaw, detailsOf: (line) => (isAbout(task, line) ? detailsOf(task) : undefined) })
     }),
     route('GET /services/{id}/logs', async (request) => {
       const { query, ref, call, signal } = request
@@ -55,7 +60,9 @@ export function logRoutes(world: ApiWorld, finder: ContainerFinder): readonly Ro
         isRaw: spec.task.container?.tty ?? false,
         // `docker service logs` inspects the task of each line, and gives up if that fails. Nodes also keep lines of removed tasks.
         async detailsOf(line) {
-          const task = line.notice ? (listed.find(({ nodeName }) => nodeName === line.node) ?? listed[0])?.id : line.task
+          const task = line.notice
+            ? (listed.find(({ nodeName }) => nodeName === line.node) ?? listed.find((each) => isAbout(each, line)))?.id
+            : line.task
           if (task === undefined || known.has(task)) return known.get(task ?? '')
           if (known.size >= knownTasksMax) known.clear()
           const found = await tasks.get(task, call).catch(unlessGone)
@@ -64,6 +71,11 @@ export function logRoutes(world: ApiWorld, finder: ContainerFinder): readonly Ro
       })
     }),
   ]
+}
+
+/** skein asks every node for lines, and names each node that does not answer. Only the task's own node has its lines. */
+export function isAbout({ nodeName }: Pick<Task, 'nodeName'>, { notice, node }: Pick<LogLine, 'notice' | 'node'>): boolean {
+  return notice !== 'unanswered' || node === nodeName
 }
 
 function detailsOf(task: Task): string {
