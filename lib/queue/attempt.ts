@@ -1,12 +1,15 @@
 /** Runs a handler once, and decides how its attempt has ended. */
 import type { Clock } from '../base/clock.js'
-import { isError, messageOf, SkeinError } from '../base/errors.js'
+import { messageOf, SkeinError } from '../base/errors.js'
 import type { Params } from '../contract/control.js'
 import type { TakenJob } from '../contract/queues.js'
+import { unexpected } from '../coordination/duty-options.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import { guarded } from '../coordination/own-claim.js'
-import { commitBytesMax, errorCharsMax, resultBytesMax } from '../model/queue.js'
+import { commitBytesMax, resultBytesMax } from '../model/queue.js'
 import { packData, unpackData } from '../wire/job-data.js'
+import { errorText } from './error-text.js'
+import { isFinal } from './final-error.js'
 import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
 import type { Job } from './types.js'
 
@@ -66,7 +69,7 @@ export class Attempt {
       if (timeoutMs > 0 && clock.now() - startMs > timeoutMs) this.#timeOut()
       ending = this.#completion(value)
     } catch (error) {
-      ending = { outcome: isError(error) && error.name === 'FinalError' ? 'final' : 'failed', error: clipped(error) }
+      ending = { outcome: isFinal(error) ? 'final' : 'failed', error: errorText(error) }
     }
     this.#end(ending)
   }
@@ -106,6 +109,9 @@ export class Attempt {
       const words = `${label}: the handler of job ${this.#taken[0]} has already returned; await the work that calls commit`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'attempt is over' })
     }
+    // A write also has the shape of a check, so `commit(writes)` would fail later as a conflict.
+    if (changes.writes === undefined)
+      throw unexpected(label, 'writes', 'expected two arrays, as in commit([], writes)', undefined)
     const keys = keyChangesOf(label, changes, this.#keys)
     const { bytes } = weightOfKeys(keys)
     if (bytes > commitBytesMax) throw tooLarge(label, 'bytes of keys and values', bytes, commitBytesMax, 'write less in one job')
@@ -117,7 +123,7 @@ export class Attempt {
     const ending: Ending = this.#keys === undefined ? { outcome: 'completed' } : { outcome: 'completed', keys: this.#keys }
     if (value === undefined || this.#aborted !== undefined) return ending
     const result = packData(value, 'result', resultBytesMax)
-    return result instanceof Uint8Array ? { ...ending, result } : { ...ending, error: clipped(result.words) }
+    return result instanceof Uint8Array ? { ...ending, result } : { ...ending, error: errorText(result.words) }
   }
 
   #end(own: Ending, remark = ''): void {
@@ -125,7 +131,8 @@ export class Attempt {
     this.#isOver = true
     this.#cancelTimer?.()
     const aborted = this.#aborted
-    const ending = aborted === undefined ? own : { outcome: aborted.outcome, error: clipped(messageOf(aborted.reason) + remark) }
+    const ending =
+      aborted === undefined ? own : { outcome: aborted.outcome, error: errorText(messageOf(aborted.reason) + remark) }
     if (ending.error !== undefined && ending.outcome !== 'released') {
       const what = ending.outcome === 'completed' ? 'completed without its' : `attempt ${this.#taken[2]} failed:`
       this.#world.warn(ending.outcome, this.#taken[0], `${what} ${ending.error}`)
@@ -140,13 +147,3 @@ export class Attempt {
 }
 
 const attemptOver = new SkeinError('ERR_SKEIN_ABORTED', 'the handler has returned, so its attempt is over', { what: 'job' })
-
-/** A handler may throw anything, even a value that cannot be turned into text. */
-function clipped(error: unknown): string {
-  try {
-    const words = isError(error) && error.name !== 'Error' && error.name !== 'SkeinError' ? String(error) : messageOf(error)
-    return words.slice(0, errorCharsMax).toWellFormed()
-  } catch {
-    return 'the handler threw a value that has no text'
-  }
-}

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { pause } from '../../lib/base/pause.js'
-import { createQueue, type Job } from '../../lib/queue/index.js'
+import { createQueue, FinalError, type Job } from '../../lib/queue/index.js'
 import { SimCluster } from '../coordination/sim-cluster.js'
 
 async function open() {
@@ -144,6 +144,31 @@ t.test('keys commit with adding and with completing, and a failed check is a fai
   await cluster.run(500)
   t.same([keyOf('order'), keyOf('n'), await jobOf('b')], ['a', '1', undefined])
   t.match(await jobOf('c'), { state: 'dead', errors: [{}, { reason: 'commit', message: /check of key order/ }] })
+})
+
+t.test('a dead job says what its handler threw, and a subclass of FinalError is final', async (t) => {
+  const { cluster, queue, ofA, jobOf } = await open()
+  class Bounce extends FinalError {
+    override name = 'Bounce'
+  }
+  const [refused, circular] = [new AggregateError([new Error('ECONNREFUSED')]), new Error('again')]
+  circular.cause = circular
+  const throwing = (thrown: unknown) => () => Promise.reject(thrown)
+  const cases: readonly (readonly [(job: Job) => unknown, number, RegExp])[] = [
+    [throwing(new Bounce('no such user')), 1, /^Bounce: no such user$/],
+    [throwing(new TypeError('fetch failed', { cause: refused })), 2, /^TypeError: fetch failed: AggregateError: ECONNREFUSED$/],
+    [throwing(new Error('no mail: full', { cause: 'full' })), 2, /^no mail: full$/],
+    [throwing(circular), 2, /^again$/],
+    [throwing({ status: 550, request: { key: 'secret' } }), 2, /^\{ status: 550, request: \[Object\] \}$/],
+    [throwing({ message: 'rate limited', key: 'secret' }), 2, /^rate limited$/],
+    [throwing(null), 2, /^null$/],
+    [({ commit }) => commit([{ key: 'k', value: 'v' }], undefined as never), 2, /commit: writes: expected two arrays/],
+  ]
+  await cluster.settle(queue.addMany(cases.map((_, at) => ({ id: String(at), data: 1, attemptsMax: 2, backoffMs: 0 }))))
+  ofA.work((job) => cases[Number(job.id)]![0](job))
+  await cluster.run(2_000)
+  for (const [at, [, attempts, message]] of cases.entries())
+    t.match(await jobOf(String(at)), { state: 'dead', attempts, errors: [{ message }] }, message.source)
 })
 
 t.test('a result that cannot be stored does not repeat the job', async (t) => {
