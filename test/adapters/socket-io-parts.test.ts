@@ -89,3 +89,20 @@ t.test('the outbox keeps the order, holds a burst back, and refuses more than it
     Array.from({ length: sends.length + 1 }, (_, at) => at + 1),
   )
 })
+
+t.test('a burst may take longer than the deadline while a leader takes it, but not without one', async (t) => {
+  for (const hasLeader of [true, false]) {
+    let [nowMs, calls] = [0, 0]
+    const broadcast = async (): Promise<void> => {
+      calls++
+      await Promise.resolve()
+      nowMs += 1_000
+      if (!hasLeader) throw new Error('no leader')
+    }
+    const outbox = new Outbox({ broadcast }, 'a', 5_000, () => nowMs)
+    const sends = Array.from({ length: 100 }, () => outbox.send('all', Buffer.alloc(32 * 1024)))
+    nowMs += 6_000 // the app's loop of emits
+    const outcomes = new Set((await Promise.allSettled(sends)).map(({ status }) => status))
+    t.strictSame([[...outcomes], calls === sends.length], [[hasLeader ? 'fulfilled' : 'rejected'], hasLeader])
+  }
+})

@@ -9,7 +9,7 @@ import { type Part, split } from './parts.js'
 interface Unsent {
   readonly topic: string
   readonly part: Part
-  readonly endMs: number
+  readonly addedMs: number
   /** Shared by the parts of a message. */
   readonly sent: Deferred<void>
 }
@@ -23,15 +23,19 @@ export class Outbox {
   readonly #topics: Pick<Topics, 'broadcast'>
   readonly #from: string
   readonly #deadlineMs: number
+  readonly #nowMs: () => number
   readonly #unsent: Unsent[] = []
   #unsentBytes = 0
   #serial = 0
   #isSending = false
+  /** When sending began, or the leader last took a part. A wait behind earlier messages is not a wait for a leader. */
+  #movedMs = 0
 
-  constructor(topics: Pick<Topics, 'broadcast'>, from: string, deadlineMs: number) {
+  constructor(topics: Pick<Topics, 'broadcast'>, from: string, deadlineMs: number, nowMs = () => performance.now()) {
     this.#topics = topics
     this.#from = from
     this.#deadlineMs = deadlineMs
+    this.#nowMs = nowMs
   }
 
   /** Resolves when the leader has the whole message. */
@@ -40,9 +44,9 @@ export class Outbox {
       const words = `${unsentBytesMax} bytes are still unsent, so a message did not reach the other servers; emit more slowly`
       throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'unsent messages' })
     }
-    const [endMs, sent] = [performance.now() + this.#deadlineMs, deferred()]
+    const [addedMs, sent] = [this.#nowMs(), deferred()]
     for (const part of split(this.#from, ++this.#serial, bytes)) {
-      this.#unsent.push({ topic, part, endMs, sent })
+      this.#unsent.push({ topic, part, addedMs, sent })
       this.#unsentBytes += heldBytesOf(part)
     }
     if (!this.#isSending) void this.#drain()
@@ -52,6 +56,7 @@ export class Outbox {
   async #drain(): Promise<void> {
     this.#isSending = true
     await Promise.resolve() // messages of one turn share a window
+    this.#movedMs = this.#nowMs()
     while (this.#unsent.length > 0) {
       let bytes = 0
       const end = this.#unsent.findIndex((each) => {
@@ -65,14 +70,15 @@ export class Outbox {
   }
 
   /** Never rejects: an error goes to the sender of the message. */
-  async #sendPart({ topic, part, endMs, sent }: Unsent): Promise<void> {
-    const deadlineMs = Math.ceil(endMs - performance.now())
+  async #sendPart({ topic, part, addedMs, sent }: Unsent): Promise<void> {
+    const deadlineMs = Math.ceil(Math.max(addedMs, this.#movedMs) + this.#deadlineMs - this.#nowMs())
     try {
       if (deadlineMs <= 0) {
         const words = `no leader took a message for the other servers within ${this.#deadlineMs} ms; it was dropped`
         throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'broadcast', timeoutMs: this.#deadlineMs })
       }
       await this.#topics.broadcast(topic, part, { deadlineMs })
+      this.#movedMs = this.#nowMs()
       if (part.index === part.count - 1) sent.resolve()
     } catch (error) {
       sent.reject(error)
