@@ -1,8 +1,13 @@
 import t from 'tap'
-import { checkRuntime } from '../../lib/overlay/transport/runtime.js'
+import { cannotDial, checkRuntime } from '../../lib/overlay/transport/runtime.js'
 
 t.test('a runtime whose TLS cannot bind links is refused by name', async (t) => {
   t.doesNotThrow(() => checkRuntime())
   t.throws(() => checkRuntime({}, { deno: '2.9.6' }), { code: 'ERR_SKEIN_PRECONDITION', message: /on Deno 2\.9\.6: .* use Node/ })
   t.doesNotThrow(() => checkRuntime({ exportKeyingMaterial() {} }, { deno: '9.0.0' }))
+})
+
+t.test('a Bun that cannot dial is named', async (t) => {
+  for (const bun of ['1.3.11', '1.4.3']) t.match(cannotDial({ bun }), `Bun ${bun} cannot open a link`)
+  for (const bun of [undefined, '1.4.5', '1.10.0', '2.0.0']) t.equal(cannotDial({ bun }), undefined)
 })

@@ -10,7 +10,7 @@ import { type Credentials, strangersContext, tlsOptions } from '../../security/i
 import { frameMaxBytes } from '../../wire/index.js'
 import { nextAddressAfterMs, parseAddress, parseListen } from './addresses.js'
 import { afterFairly } from './lateness.js'
-import { checkRuntime } from './runtime.js'
+import { cannotDial, checkRuntime } from './runtime.js'
 import { type Connection, type Diversion, type Listener, strange, type Transport } from './transport.js'
 import { WsConnection } from './ws-connection.js'
 import { foreignZone } from './zones.js'
@@ -44,6 +44,8 @@ export class WsTransport implements Transport {
     const target = formatHostPort({ host, port })
     const zone = foreignZone(host)
     if (zone !== undefined) throw unreachable(target, new Error(`this machine has no network ${zone}`))
+    const lack = cannotDial()
+    if (lack !== undefined) throw unreachable(target, new Error(lack))
     return new Promise((resolve, reject) => {
       if (signal.aborted) return reject(aborted(target, signal))
       const options = {
