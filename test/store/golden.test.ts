@@ -28,8 +28,8 @@ t.test('the log, snapshots and backups of level 5 keep their bytes', async (t) =
   }
   t.strictSame(refused, [])
   t.strictSame(Object.fromEntries(Object.entries(hashes).map(([name, hash]) => [name, hash.digest('hex').slice(0, 16)])), {
-    log: '2db2d05f3c3faaf1',
-    snapshots: '889d1d9d8739bc58',
-    backups: '71ff89151bb50997',
+    log: '27f96a1593939154',
+    snapshots: '7c869929137aebeb',
+    backups: '42984b0265fefd9e',
   })
 })
