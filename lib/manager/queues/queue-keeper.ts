@@ -30,7 +30,7 @@ interface Follower {
   /** The slots that its last exchange left empty. 0 once it was woken. */
   free: number
   /** Jobs count as given to it until this time. */
-  woken: { readonly jobs: number; readonly untilMs: number } | undefined
+  woken: { readonly jobs: number; readonly untilMs: number; readonly isAhead?: true } | undefined
 }
 
 interface Timer {
@@ -95,7 +95,8 @@ export class QueueKeeper implements Keeper {
     this.#followers.set(queue, followers.set(worker, follower))
     this.#startMarks()
     follower.feed.poke()
-    const isReady = (): boolean => startable(this.#queues, queue) > 0 && nextFor(this.#queues, queue, lease) !== undefined
+    const isReady = (): boolean =>
+      follower.woken?.isAhead ?? (startable(this.#queues, queue) > 0 && nextFor(this.#queues, queue, lease) !== undefined)
     yield* follower.feed.read(signal, isReady, () => {
       if (followers.get(worker) !== follower) return
       followers.delete(worker)
@@ -109,6 +110,20 @@ export class QueueKeeper implements Keeper {
     if (this.#isStopped) return
     this.#startMarks()
     yield* this.#results.follow(this.#queues, queue, ids, signal)
+  }
+
+  /**
+   * A job without a delay or a group was proposed. On a queue at rest, a worker is woken now: its exchange follows the job in the log,
+   * so the two commits overlap.
+   */
+  proposed(queue: string): void {
+    const [index, followers] = [this.#queues.index(queue), [...(this.#followers.get(queue)?.values() ?? [])]]
+    if (index.count('waiting') + index.count('active') > 0 || this.#queues.record(queue)?.isPaused) return
+    const follower = followers.every(({ woken }) => woken === undefined) ? followers.find(({ free }) => free > 0) : undefined
+    if (follower === undefined) return
+    follower.woken = { jobs: 1, untilMs: this.#world.store.time.now() + answerMs, isAhead: true }
+    follower.free = 0
+    follower.feed.poke()
   }
 
   /** A worker's exchange was applied, and left `free` of its slots empty. */
