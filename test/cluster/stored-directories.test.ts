@@ -69,7 +69,7 @@ t.test('a directory of format-5 keeps the rows that came with level 5', { timeou
   const dir = join(freshDir(t), 'm1')
   cpSync(join(stored, 'format-5'), dir, { recursive: true })
   const [peer, machine] = [await startPeer(t, { dir }), new Ledger()]
-  t.match((await peer.services.get('web')).spec, { drainMs: 4_000 })
+  t.match((await peer.services.get('web')).spec, { drainMs: 4_000, note: 'kept as it is' })
   t.match(await peer.services.versions('web'), [{ specVersion: 2 }, { specVersion: 1, verdict: 'good' }])
   t.match(await peer.services.get('report'), {
     spec: { mode: { deadlineMs: 600_000, schedule: { suspended: true } } },
@@ -80,4 +80,11 @@ t.test('a directory of format-5 keeps the rows that came with level 5', { timeou
   const ledger = await peer.replicate('ledger', machine)
   t.equal(await ledger.query('ada'), 7)
   t.match((await peer.machines.list()).items, [{ name: 'ledger', version: 2 }])
+  t.match((await peer.services.get('mailer')).spec, { autoscale: { min: 0, queue: { name: 'later', target: 5 } } })
+  t.match(await peer.namespaces.get('shop'), { quota: { cpus: 2.5 } })
+  t.match((await peer.access.list()).items, [{ name: 'ci', role: 'deployer', namespace: 'shop' }])
+  t.same(await peer.namespace('shop').kv.getJson('cart'), { items: 2 })
+  t.match(await peer.queues.get('mail'), { concurrencyMax: 5, counts: { waiting: 1, blocked: 1, completed: 1, dead: 1 } })
+  t.match(await peer.queues.job('mail', 'good'), { data: 'good', result: 'sent' })
+  t.match(await peer.queues.job('mail', 'bad'), { errors: [{ message: /no such address/ }] })
 })
