@@ -355,7 +355,8 @@ export class SessionFinder {
       const { manager, moved } = way
       const leg = AbortSignal.any([signal, moved.signal])
       try {
-        const params = { session, takesPieces: true }
+        // The mark lets a manager before release 0.5.0 ignore the field.
+        const params = { session, 'takesPieces?': true }
         const pieces = this.#world.pool.stream(manager.node, 'session.assignments', params, { signal: leg })
         yield* joinPieces(pieces as AsyncIterable<AssignmentPiece>)
         if (way.moved === moved) return
