@@ -13,6 +13,7 @@ import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitL
 import { abilitiesOf, unmetNeed } from '../model/driver-abilities.js'
 import {
   changesHealth,
+  delayedWords,
   effectiveHealth,
   failingWords,
   type HealthCheck,
@@ -299,7 +300,7 @@ export class TaskRunner {
       // A recovered unit already runs.
       if (this.#options.unit === undefined) {
         for (const ended of this.#options.predecessors()) await abortable(ended, signal, 'start')
-        await abortable(this.#unit.start(signal), signal, 'start')
+        await this.#startUnit(this.#unit, signal)
       }
       const first = await this.#watchHealth(this.#unit, 'starting')
       const isAlive = first === undefined || first.state === 'healthy'
@@ -314,6 +315,19 @@ export class TaskRunner {
     } catch (error) {
       return signal.aborted ? undefined : { type: 'refused', why: messageOf(error) }
     }
+  }
+
+  async #startUnit(unit: Unit, signal: AbortSignal): Promise<void> {
+    let isStarting = true
+    const onDelay = (reason: string): void => {
+      if (isStarting) this.#reword(`${delayedWords}${reason}`)
+    }
+    try {
+      await abortable(unit.start(signal, onDelay), signal, 'start')
+    } finally {
+      isStarting = false
+    }
+    this.#reword(startingMessage(this.#check))
   }
 
   async #wait(): Promise<StepResult | undefined> {
@@ -404,7 +418,11 @@ export class TaskRunner {
   /** @param recovered The message if both checks pass. */
   #reportChecks(recovered: string): void {
     const failing = this.#healthFault === undefined ? recovered : `${failingWords}: ${this.#healthFault}`
-    const message = this.#unready === undefined ? failing : `${unreadyWords}${this.#unready}`
+    this.#reword(this.#unready === undefined ? failing : `${unreadyWords}${this.#unready}`)
+  }
+
+  /** Reports another message for the same state, if the cluster records such a change. */
+  #reword(message: string): void {
     const report = { ...this.#report, message: message.slice(0, messageMaxChars) }
     if (!changesHealth(this.#report, report)) return
     this.#report = report

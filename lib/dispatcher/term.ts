@@ -18,7 +18,7 @@ import type { Rows, TaskRow } from '../contract/peers/worker-rows.js'
 import { checkNodeDescription } from '../model/check-node.js'
 import { isRefused } from '../model/cluster.js'
 import type { TaskObservation } from '../model/command.js'
-import { changesHealth } from '../model/health.js'
+import { changesHealth, isDelayed } from '../model/health.js'
 import { levelOf } from '../model/level.js'
 import { keptNodeMessage, type NodeDescription, stoppedNodeMessage } from '../model/node.js'
 import { canAdvance, type TaskState, taskId } from '../model/task.js'
@@ -309,8 +309,9 @@ export class Term {
         continue
       }
       // Older managers would skip a change of health, and their tables would diverge.
+      const level = isDelayed(task) || isDelayed({ message }) ? 5 : 3
       const isHealthChange =
-        levelOf(view.cluster) >= 3 && changesHealth({ state: task.observed, message: task.message }, { state, message })
+        levelOf(view.cluster) >= level && changesHealth({ state: task.observed, message: task.message }, { state, message })
       if (!canAdvance(task.observed, state) && !isHealthChange) continue
       const update = { task: task.handle, state, message: message.slice(0, messageLengthMax) }
       updates.push([task.handle, exitCode === undefined ? update : { ...update, exitCode }])

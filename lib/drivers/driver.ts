@@ -86,8 +86,11 @@ export interface Assigned {
 
 /** One prepared task. Calls come in order prepare → start → wait/stop → remove; stop and remove any number of times. */
 export interface Unit {
-  /** Resolves when the task runs. An error makes the task `failed`. */
-  start(signal: AbortSignal): Promise<void>
+  /**
+   * Resolves when the task runs. An error makes the task `failed`.
+   * @param onDelay Takes the reason why the task does not run yet, for `skein task why`. Each new reason is written to the cluster.
+   */
+  start(signal: AbortSignal, onDelay?: (reason: string) => void): Promise<void>
   /** Resolves when the task has ended for any reason. Never rejects. */
   wait(): Promise<UnitEnd>
   /** Resolves when the task's program has exited, for a driver that cleans up before `wait` resolves. Never rejects. */

@@ -107,6 +107,9 @@ export const failingWords = 'fails its health check'
 /** The prefix of the message of a starting or running task that fails its ready check. */
 export const unreadyWords = 'not ready: '
 
+/** The prefix of the message of a starting task whose driver has given a reason why it does not run yet. */
+export const delayedWords = 'not started yet: '
+
 interface Reported {
   readonly state: string
   readonly message: string
@@ -121,13 +124,17 @@ export function isUnready({ message }: Pick<Reported, 'message'>): boolean {
   return message.startsWith(unreadyWords)
 }
 
+export function isDelayed({ message }: Pick<Reported, 'message'>): boolean {
+  return message.startsWith(delayedWords)
+}
+
 /**
- * True if a running task has begun or ceased to fail its probes, or if a task is not ready for a new reason. Such a report counts
- * although the state does not advance.
+ * True if a running task has begun or ceased to fail its probes, if a task is not ready for a new reason, or if the delay of its
+ * start has changed. Such a report counts although the state does not advance.
  */
 export function changesHealth(was: Reported, next: Reported): boolean {
   if (was.state !== next.state) return false
-  if (was.state === 'starting') return isUnready(next) && was.message !== next.message
+  if (was.state === 'starting') return (isUnready(next) || isDelayed(was) || isDelayed(next)) && was.message !== next.message
   if (was.state !== 'running') return false
   return isUnready(was) || isUnready(next) ? was.message !== next.message : isFailing(was) !== isFailing(next)
 }

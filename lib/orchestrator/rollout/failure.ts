@@ -1,5 +1,5 @@
 /** Decides whether the version of a rollout has failed in a slot. Pure. */
-import { isUnready, unreadyWords } from '../../model/health.js'
+import { delayedWords, isDelayed, isUnready, unreadyWords } from '../../model/health.js'
 import type { Rollout } from '../../model/rollout.js'
 import { endedWithNode, stoppedMessage, type Task } from '../../model/task.js'
 import { waitsForData } from '../../model/volume.js'
@@ -61,6 +61,8 @@ export function missedDeadline(course: Course, task: Task): Failure {
   const limit = `within ${timeToHealthMs(course.policy, task) / 1000} s (${key}.progressDeadlineMs)`
   if (isUnready(task))
     return { task, reason: `${nameOf(course, task)} was not ready ${limit}: ${task.message.slice(unreadyWords.length)}` }
+  if (isDelayed(task))
+    return { task, reason: `${nameOf(course, task)} did not start ${limit}: ${task.message.slice(delayedWords.length)}` }
   const words =
     task.observed === 'starting'
       ? `did not get healthy ${limit}`

@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import type { TaskObservation } from '../../../model/command.js'
-import { changesHealth, isUnready } from '../../../model/health.js'
+import { changesHealth, isDelayed, isUnready } from '../../../model/health.js'
 import { levelOf } from '../../../model/level.js'
 import { replicasMax } from '../../../model/mode.js'
 import { inNamespace } from '../../../model/namespace.js'
@@ -123,7 +123,9 @@ export const taskOps = {
         const task = draft.tables.task(update.task)
         if (task !== undefined && changesHealth({ state: task.observed, message: task.message }, update)) {
           // `observedAtMs` stays the time since which the task runs. The time to get ready begins when the task is healthy.
-          const observedAtMs = task.observed === 'starting' && !isUnready(task) ? draft.atMs : task.observedAtMs
+          // A new reason for a delay is no progress, and must not extend a rollout's deadline.
+          const isProgress = task.observed === 'starting' && !isUnready(task) && !isDelayed(update)
+          const observedAtMs = isProgress ? draft.atMs : task.observedAtMs
           const record = { ...task, message: update.message, observedAtMs, version: draft.version }
           draft.write({ kind: 'task', key: task.handle, record })
         }
