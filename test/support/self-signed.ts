@@ -1,13 +1,20 @@
 import { generateKeyPairSync, randomInt, sign, X509Certificate } from 'node:crypto'
 import * as der from '../../lib/security/der.js'
 
-const oids = { ecdsaWithSha256: '1.2.840.10045.4.3.2', commonName: '2.5.4.3', altName: '2.5.29.17', constraints: '2.5.29.19' }
+const oids = {
+  organization: '2.5.4.10',
+  ecdsaWithSha256: '1.2.840.10045.4.3.2',
+  commonName: '2.5.4.3',
+  altName: '2.5.29.17',
+  constraints: '2.5.29.19',
+}
 
 /** A key and its self-signed certificate for 3 days, as PEM. @param names Such as `DNS:a.test,IP:127.0.0.1`. */
-export function selfSigned(names: string): string {
+export function selfSigned(names: string, organization?: string): string {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const algorithm = der.sequence(der.oid(oids.ecdsaWithSha256))
-  const subject = der.sequence(der.set(der.sequence(der.oid(oids.commonName), der.utf8String('test'))))
+  const part = (id: string, value: string) => der.set(der.sequence(der.oid(id), der.utf8String(value)))
+  const subject = der.sequence(...(organization ? [part(oids.organization, organization)] : []), part(oids.commonName, 'test'))
   const extension = (id: string, ...parts: Buffer[]) => der.sequence(der.oid(id), der.octetString(der.sequence(...parts)))
   const nowMs = Date.now()
   const body = der.sequence(
