@@ -34,7 +34,7 @@ export interface Field extends Facts {
 export type Fields = Readonly<Record<string, Field>>
 
 /** The objects that a value may be or list. Text, numbers, maps and `unknown` have no fields of their own. */
-type Objects<Value> = Value extends readonly (infer Item)[]
+export type Objects<Value> = Value extends readonly (infer Item)[]
   ? Objects<Item>
   : Value extends string | number | boolean | undefined
     ? never
@@ -42,8 +42,8 @@ type Objects<Value> = Value extends readonly (infer Item)[]
       ? never
       : Extract<Value, object>
 
-type Names<Union> = Union extends unknown ? keyof Union : never
-type ValueOf<Union, Name> = Union extends unknown ? (Name extends keyof Union ? Union[Name] : undefined) : never
+export type Names<Union> = Union extends unknown ? keyof Union : never
+export type ValueOf<Union, Name> = Union extends unknown ? (Name extends keyof Union ? Union[Name] : undefined) : never
 
 type RowFor<Value> = Field & { readonly default?: Value } & (undefined extends Value ? unknown : { readonly isRequired: true }) &
   ([Objects<Value>] extends [never] ? { readonly schema: Schema } : { readonly fields: Table<Objects<Value>> })
