@@ -4,7 +4,7 @@ import { basename, dirname, join, resolve, sep } from 'node:path'
 import { isError, SkeinError } from '../base/errors.js'
 import { visible } from '../base/visible.js'
 import { abilitiesOf, type Declarations, driverOf } from '../model/driver-abilities.js'
-import { declarationsIn } from '../model/driver-status.js'
+import { declarationsForFiles } from '../model/driver-status.js'
 import type { Node } from '../model/node.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../model/payload.js'
 import { askModel } from './check-spec.js'
@@ -185,7 +185,7 @@ async function readWhole(
     const variables = new Variables(shell, { path: join(dir, '.env'), contents }, enclosure === undefined ? 'warn' : 'refuse')
     const parsed = readStack(texts, { stack, dir, home: env.HOME, enclosure, variables, contents, drivers })
     const hasOtherDriver = parsed.services.some(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
-    if (hasOtherDriver && drivers === undefined && nodes !== undefined) drivers = declarationsIn(await nodes())
+    if (hasOtherDriver && drivers === undefined && nodes !== undefined) drivers = declarationsForFiles(await nodes())
     else if (contents.wanted.size === 0) {
       if (!variables.missed.has('COMPOSE_PROJECT_NAME')) return parsed
       // Compose provides this variable. Its value may come from the file, so it takes another pass.

@@ -8,6 +8,7 @@ import {
   defaultCommandDriver,
   defaultImageDriver,
 } from '../model/driver-abilities.js'
+import { declarationsForFiles } from '../model/driver-status.js'
 import { readAutoscale } from './autoscale.js'
 import { readBackup } from './backup.js'
 import { readCommand, readCommandOrEmpty } from './command.js'
@@ -51,7 +52,10 @@ export interface FileService {
  * Returns the function that chooses the driver for each of a file's services. Releases before 0.3.0 ran `build` with `command`
  * as a process. That meaning stays for the files that they accepted, in which no service needs a container.
  */
-export function driverChooser(services: readonly Source[], declarations?: Declarations): (service: Source) => FileDriver {
+export function driverChooser(
+  services: readonly Source[],
+  declarations: Declarations = declarationsForFiles(),
+): (service: Source) => FileDriver {
   const has = (service: Source, key: string): boolean => {
     const entry = entryOf(service, key)
     return entry !== undefined && !isNothing(entry.value)
@@ -68,9 +72,11 @@ export function driverChooser(services: readonly Source[], declarations?: Declar
     : defaultCommandDriver
   return (service) => {
     const name = evident(service) ?? otherwise
-    const can = abilitiesOf(name, declarations)
     // Another driver that runs images may run commands too.
     const wantsImage = name === defaultImageDriver || has(service, 'image') || has(service, 'build')
+    const declared = abilitiesOf(name, declarations)
+    // A remote driver needs an image. A file without one may be meant for a user's own driver of the same name.
+    const can = declared.remote && !wantsImage ? abilitiesOf(name) : declared
     return { ...can, name, runsContainer: wantsImage && can.images && !can.isAssumed }
   }
 }

@@ -1,7 +1,8 @@
 /** What a runtime driver can do, and what a task needs of it. No other file outside `drivers/` knows a driver by its name. Pure. */
 
+const engineAbilities = ['images', 'mounts', 'networks', 'limits', 'exec', 'stats', 'recover'] as const
 /** The words with which a driver declares what it can do. docs/guides/write-a-driver.md explains each. */
-export const driverAbilities = ['images', 'mounts', 'networks', 'limits', 'exec', 'stats', 'recover'] as const
+export const driverAbilities = [...engineAbilities, 'remote'] as const
 export type DriverAbility = (typeof driverAbilities)[number]
 
 /** By driver name. A later release may add words, which this release keeps and ignores. */
@@ -18,13 +19,16 @@ export interface Abilities extends Readonly<Record<DriverAbility, boolean>> {
 export const defaultImageDriver = 'docker'
 /** The driver of any other task that names no driver. */
 export const defaultCommandDriver = 'process'
+/** Not among the built-in names, because a user of an earlier release may have given this name to a driver of their own. */
+export const kubernetesDriverName = 'kubernetes'
+export const kubernetesAbilities: readonly DriverAbility[] = ['images', 'limits', 'exec', 'recover', 'remote']
 
 const builtIn: ReadonlyMap<string, Abilities> = new Map([
-  [defaultImageDriver, declared([...driverAbilities, 'store'])],
+  [defaultImageDriver, declared([...engineAbilities, 'store'])],
   [defaultCommandDriver, declared(['exec', 'stats'])],
   ['inline', declared([])],
 ])
-const assumed: Abilities = { ...declared(driverAbilities), isAssumed: true }
+const assumed: Abilities = { ...declared(engineAbilities), isAssumed: true }
 
 /**
  * What the named driver can do. Without a declaration this is what releases before 0.5.0 took it to do. That covers older
@@ -45,6 +49,7 @@ function declared(words: readonly string[]): Abilities {
     exec: has('exec'),
     stats: has('stats'),
     recover: has('recover'),
+    remote: has('remote'),
     store: has('store'),
     isAssumed: false,
   }
@@ -59,7 +64,10 @@ export function wordsOf(abilities: Abilities): readonly string[] {
 interface Needs {
   readonly driver?: string | undefined
   readonly image?: string | undefined
-  readonly mounts?: readonly unknown[] | undefined
+  readonly localImage?: { readonly name: string } | undefined
+  readonly namespace?: string | undefined
+  readonly selfFenceAfterMs?: number | undefined
+  readonly mounts?: readonly { readonly type: string }[] | undefined
   readonly networks?: readonly { readonly name: string }[] | undefined
   readonly health?: { readonly command?: unknown } | undefined
   readonly ready?: { readonly command?: unknown } | undefined
@@ -81,15 +89,33 @@ export function isContainer({ image }: Pick<Needs, 'image'>): boolean {
 
 /** Why the driver cannot run the task, or undefined. A limit is no such reason: a driver without `limits` ignores it. */
 export function unmetNeed(task: Needs, can: Abilities): string | undefined {
-  const lacks = (words: string): string => `the ${driverOf(task)} driver ${words}`
-  if (isContainer(task) && !can.images) return lacks('runs no image')
+  return lacksOf(task, can)[0]?.why
+}
+
+/** Every reason why the driver cannot run the task, each with its key path in a spec. */
+export function lacksOf(task: Needs, can: Abilities): readonly { readonly path: string; readonly why: string }[] {
+  const found: { path: string; why: string }[] = []
+  const lacks = (key: string, words: string) => found.push({ path: `task.${key}`, why: `the ${driverOf(task)} driver ${words}` })
+  if (isContainer(task) && !can.images) lacks('image', 'runs no image')
+  if (can.remote) {
+    // The other system does not keep the containers of tenants apart.
+    if (task.namespace !== undefined) lacks('driver', 'runs only tasks of the namespace default')
+    if (!isContainer(task)) lacks('image', 'needs an image')
+    if (isContainer(task) && task.localImage?.name === task.image) lacks('image', 'runs only images from a registry')
+    // A node that is cut off from its managers may be cut off from the other system too.
+    if (task.selfFenceAfterMs !== undefined) lacks('selfFenceAfterMs', 'cannot promise to stop a task in time')
+  }
   // Drivers that declare nothing have only ever seen the mounts of containers.
   const mayMount = can.mounts && (isContainer(task) || !can.isAssumed)
-  if ((task.mounts?.length ?? 0) > 0 && !mayMount) return lacks('mounts no volume or directory')
-  if (task.ready?.command !== undefined && !can.exec) return lacks('runs no ready command; use an http or tcp check')
-  if (task.health?.command !== undefined && !can.exec) return lacks('runs no health command; use an http or tcp check')
-  if (can.networks || !isContainer(task)) return undefined
+  for (const [index, { type }] of (task.mounts ?? []).entries()) {
+    if (can.remote && type === 'files') lacks(`mounts[${index}]`, 'gets no files from skein')
+    else if (!mayMount && !(can.remote && type === 'tmpfs')) lacks(`mounts[${index}]`, 'mounts no volume or directory')
+  }
+  if (task.ready?.command !== undefined && !can.exec) lacks('ready.command', 'runs no ready command; use an http or tcp check')
+  if (task.health?.command !== undefined && !can.exec) lacks('health.command', 'runs no health command; use an http or tcp check')
+  if (can.networks || !isContainer(task)) return found
   // A container joins the default network of its cluster or its stack without asking for it.
   const network = task.networks?.find(({ name }) => name !== 'default' && !name.endsWith('_default'))
-  return network && lacks(`cannot join the network ${network.name}`)
+  if (network !== undefined) lacks('networks', `cannot join the network ${network.name}`)
+  return found
 }

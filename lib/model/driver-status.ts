@@ -1,6 +1,13 @@
 /** What the abilities and the condition of a node's drivers mean for tasks. Pure. */
 
-import { type Abilities, abilitiesOf, type Declarations, unmetNeed } from './driver-abilities.js'
+import {
+  type Abilities,
+  abilitiesOf,
+  type Declarations,
+  kubernetesAbilities,
+  kubernetesDriverName,
+  unmetNeed,
+} from './driver-abilities.js'
 import type { Node } from './node.js'
 import type { ResolvedServiceSpec } from './service.js'
 import { runsPlatform } from './stored-image.js'
@@ -25,6 +32,22 @@ export function declarationsIn(nodes: Iterable<Described>): Declarations {
     for (const [driver, own] of Object.entries(description?.driverAbilities ?? {}))
       words.set(driver, [...new Set([...(words.get(driver) ?? []), ...own])])
   return Object.fromEntries(words)
+}
+
+/** What a driver can do, if nodes offer it and all of them declare it `remote`. */
+export function remoteAbilitiesIn(nodes: Iterable<Described>, driver: string): Abilities | undefined {
+  const offering = [...nodes].filter(({ description }) => description?.drivers.includes(driver))
+  if (offering.length === 0 || !offering.every((node) => abilitiesOn(node, driver).remote)) return undefined
+  return abilitiesOf(driver, declarationsIn(offering))
+}
+
+/**
+ * The declarations for reading a stack file. `kubernetes` means the driver of `skein/kubernetes` while no node offers that name.
+ * Otherwise the file would lose its image in an export, or in a deploy that comes before the peer.
+ */
+export function declarationsForFiles(nodes: readonly Described[] = []): Declarations {
+  const isOffered = nodes.some(({ description }) => description?.drivers.includes(kubernetesDriverName))
+  return { ...(!isOffered && { [kubernetesDriverName]: kubernetesAbilities }), ...declarationsIn(nodes) }
 }
 
 /** The name of the node's driver that has a store of images and volumes, if there is one. */

@@ -3,7 +3,9 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
+import { deferred } from '../../lib/base/deferred.js'
 import { type Assigned, connect, type DriverAbility, inlineDriver, type Peer, type RuntimeDriver } from '../../lib/index.js'
+import { kubernetesAbilities } from '../../lib/model/driver-abilities.js'
 import { ReleaseYard, withoutSecondRelease } from './releases.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
@@ -62,6 +64,69 @@ t.test('a declaration decides where a task runs, and whether its tag is pinned',
   await eventually('db has stopped', async () => (await manager.volumes.get('data-1')).services.length === 0)
   await t.rejects(manager.volumes.remove('data-1'), /no driver can delete it/)
   await manager.volumes.remove('data-1', { force: true })
+})
+
+t.test('a remote driver states the size of its node, explains a delay, and gets only what it can run', async (t) => {
+  const plain = waiting('kubernetes', kubernetesAbilities)
+  const [delayed, mayStart] = [deferred<(reason: string) => void>(), deferred()]
+  const remote: RuntimeDriver = {
+    ...plain,
+    describe: async () => ({ cpus: 640, memoryBytes: 2 ** 42 }),
+    async prepare(task, signal) {
+      const unit = await plain.prepare(task, signal)
+      return {
+        wait: () => unit.wait(),
+        stop: (graceMs) => unit.stop(graceMs),
+        remove: () => unit.remove(),
+        logs: (options) => unit.logs(options),
+        async start(signal, onDelay = () => {}) {
+          delayed.resolve(onDelay)
+          await mayStart.promise
+          await unit.start(signal)
+        },
+      }
+    },
+  }
+  const peer = await startPeer(t, { name: 'gate', drivers: [remote] })
+  await eventually('level 5', async () => (await peer.nodes.get('gate')).description?.driverAbilities)
+  t.strictSame((await peer.nodes.get('gate')).description?.resources, { cpuNanos: 640e9, memoryBytes: 2 ** 42 })
+
+  const task = { driver: 'kubernetes', image: `web@${digest}` }
+  await peer.services.create({ name: 'web', task: { ...task, resources: { reserve: { cpus: 500 } } } })
+  for (const reason of ['no room', 'no image']) {
+    ;(await delayed.promise)(reason)
+    await explained(peer, 'web', new RegExp(`web.1 is starting on gate: not started yet: ${reason}`))
+  }
+  mayStart.resolve()
+  await explained(peer, 'web', /is running/)
+
+  await t.rejects(peer.services.create({ name: 'db', task: { ...task, mounts } }), /mounts\[0\]: .*stack export --kubernetes/)
+  await t.rejects(peer.services.create({ name: 'api', task: { ...task, env: { UP: 'http://web/' } } }), /service name web/)
+  const text = `services:
+    db: { image: 'db@${digest}' }
+    app:
+      x-skein-driver: kubernetes
+      build: .
+      environment: { DB_HOST: db }
+      volumes: [/data]`
+  await t.rejects(peer.stacks.deploy({ name: 'shop', text, files: { Dockerfile: 'FROM scratch' } }), {
+    message: /3 problems.*:3 .*only skein has.*:6 .*DB_HOST: .*service name db.*:7 .*mounts no volume/s,
+  })
+  await peer.namespaces.create({ name: 'team', allow: ['drivers'] })
+  await t.rejects(peer.namespace('team').services.create({ name: 'web', task }), /only tasks of the namespace default/)
+  t.equal((await peer.services.list()).items.length, 1)
+})
+
+t.test('a driver of an earlier release that is named kubernetes gets what it got', async (t) => {
+  const own = waiting('kubernetes')
+  const peer = await startPeer(t, { drivers: [own] })
+  const task = { driver: 'kubernetes', image: 'web', mounts, env: { UP: 'http://shop_app/' } }
+  const text =
+    'services: {app: {image: web, command: serve, x-skein-driver: kubernetes, deploy: {update_config: {monitor: 1ms}}}}'
+  await peer.stacks.deploy({ name: 'shop', text })
+  t.strictSame([own.given[0]?.spec.image, own.given[0]?.spec.command], [undefined, ['serve']])
+  await peer.services.create({ name: 'db', task, update: { monitorMs: 1 } }, { wait: true })
+  t.match(own.given[1]?.spec, { image: 'web', mounts: [{ source: 'data-1' }] })
 })
 
 t.test('an unknown ability is refused with the known ones', async (t) => {

@@ -1,10 +1,12 @@
+import fc from 'fast-check'
 import t from 'tap'
 import { Contents } from '../../lib/compose/contents.js'
-import { readStack } from '../../lib/compose/stack.js'
+import { parseStack, readStack } from '../../lib/compose/stack.js'
 import { Variables } from '../../lib/compose/variables.js'
 import { declarationsOf } from '../../lib/drivers/declaration.js'
 import { type DriverAbility, dockerDriver, inlineDriver, processDriver } from '../../lib/drivers/index.js'
-import { abilitiesOf, type Declarations, unmetNeed, wordsOf } from '../../lib/model/driver-abilities.js'
+import { abilitiesOf, type Declarations, kubernetesAbilities, unmetNeed, wordsOf } from '../../lib/model/driver-abilities.js'
+import { hostsIn } from '../../lib/model/remote-needs.js'
 import { resolveServiceSpec } from '../../lib/model/resolve-service.js'
 import type { TaskTemplate } from '../../lib/model/service.js'
 import { levelOfSpec } from '../../lib/model/spec-level.js'
@@ -43,6 +45,11 @@ t.test('a task needs of its driver what its spec uses', async (t) => {
     [{ image: 'web', networks: ['back'] }, ['images'], 'cannot join the network back'],
     [{ image: 'web', networks: ['shop_default'] }, ['images'], undefined],
     [{ networks: ['back'], resources: { limit: { cpus: 1 } } }, [], undefined],
+    [{ image: 'web', mounts: [{ type: 'tmpfs', target: '/tmp' }] }, kubernetesAbilities, undefined],
+    [{ image: 'web', mounts }, kubernetesAbilities, 'mounts no volume or directory'],
+    [{ command: ['serve'] }, kubernetesAbilities, 'needs an image'],
+    [{ image: 'web', localImage: { name: 'web', ids: {} } }, kubernetesAbilities, 'runs only images from a registry'],
+    [{ image: 'web', selfFenceAfterMs: 9_000 }, kubernetesAbilities, 'cannot promise to stop a task in time'],
     [{ image: 'web', mounts, networks: ['back'], health: { command: ['true'] } }, undefined, undefined],
   ]
   for (const [task, words, lack] of cases) {
@@ -51,6 +58,45 @@ t.test('a task needs of its driver what its spec uses', async (t) => {
     t.equal(found, lack && `the mine driver ${lack}`, JSON.stringify([task, words]))
   }
 })
+
+t.test("a tenant's task is not placed with a remote driver", async (t) => {
+  const can = abilitiesOf('mine', { mine: kubernetesAbilities })
+  t.match(unmetNeed({ driver: 'mine', image: 'web', namespace: 'team' }, can), /only tasks of the namespace default/)
+})
+
+t.test('a word counts as a host only where the text uses it as one', async (t) => {
+  const uses = [
+    'URL=postgres://u:p@db:5432/x',
+    'U=http://DB',
+    'DB_HOST=db',
+    'PEERS=a:9092,db:9092',
+    'psql --host db',
+    'X=db:6379',
+  ]
+  const others = [
+    'USER=db',
+    'U=postgres://db:123@other/db',
+    'HOST=db.default.svc',
+    'U=http://db.example/',
+    'I=db:7',
+    'rake db:migrate',
+  ]
+  for (const text of uses) t.ok(hostsIn(text).includes('db'), text)
+  for (const text of others) t.notOk(hostsIn(text).includes('db'), text)
+  const pieces = fc.array(fc.constantFrom('db', 'x', ':', '://', '@', '=', ' ', '80', 'host', '.', '/'), { maxLength: 30 })
+  const isFound = (parts: string[]) => hostsIn(parts.join('')).every((host) => host !== '' && parts.join('').includes(host))
+  fc.assert(fc.property(pieces, isFound), { seed: 1, numRuns: 200 })
+})
+
+t.test(
+  'without a cluster, a stack file that names kubernetes keeps its image, and one without an image is read as before',
+  async (t) => {
+    const taskOf = (keys: string) =>
+      parseStack(`services: {a: {${keys}, x-skein-driver: kubernetes}}`, { stack: 's', dir: '/', env: {} }).services[0]?.task
+    t.match(taskOf('image: web'), { driver: 'kubernetes', image: 'web' })
+    t.strictSame(taskOf('command: serve, healthcheck: {test: ls}'), { driver: 'kubernetes', command: ['serve'] })
+  },
+)
 
 t.test('mounts without an image need level 5, and no built-in driver takes them', async (t) => {
   t.equal(levelOfSpec({ name: 'web', task: { driver: 'mine', mounts } }), 5)

@@ -11,6 +11,7 @@ import { refuseLostRoutes } from '../../compose/withheld-routes.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Route } from '../../model/http-route.js'
 import { findLevel } from '../../model/level.js'
+import { inNamespace } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import { isGuarded } from '../../model/route-options.js'
 import type { ServiceSpec } from '../../model/service.js'
@@ -22,6 +23,7 @@ import { admitDeploy, namespaceOfDeploy, withDataInVolumes } from './admit.js'
 import { withExternalVolumes } from './external-volumes.js'
 import { possibleBuilds, withImagesPinned } from './images.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
+import { refuseRemoteLacks } from './remote.js'
 
 export interface PreparedDeploy {
   /** The stack with its final specs, each after its dependencies. Only `builds` can still change them. */
@@ -51,6 +53,7 @@ export async function prepareDeploy(flow: Workflow, given: Stack, { prune, build
   const configs = await planPayloads(flow, 'config', given, current)
   const networks = await networksToMake(flow, given)
   const namespace = await namespaceOfDeploy(flow, current)
+  await refuseRemoteLacks(flow, build ? given : { ...given, builds: [] }, inNamespace(namespace))
   const files = await planFiles(
     flow,
     given,

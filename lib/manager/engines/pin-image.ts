@@ -7,7 +7,9 @@ import { declarationsIn } from '../../model/driver-status.js'
 import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, refusalWords } from '../../model/image.js'
 import { defaultNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
+import { ownImageObjection } from '../../model/remote-needs.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
+import { invalid } from '../../model/validate.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import type { View } from '../../store/view.js'
 import type { CallContext } from '../control/handlers.js'
@@ -61,6 +63,11 @@ export async function findImagePin(
   const { registry } = parseImage(image)
   const stored = storedPin(store.view(), namespace, spec.task, engines.nodes(spec.placement?.constraints, driver))
   if (stored !== undefined && can.store) return { spec: { ...spec, task: stored } }
+  if (stored !== undefined && can.remote) {
+    // A stranger's image of the same name on Docker Hub must not run in its place.
+    const { path, why } = ownImageObjection(spec)
+    throw invalid(path, why, image)
+  }
   if (isPinned(spec.task)) return { spec }
   const endMs = clock.now() + deadlineMs * shareOfDeadline
   const owner = scopedIn(store.view(), namespace)
@@ -68,7 +75,8 @@ export async function findImagePin(
   const asked = (suitable.length > 0 ? suitable : engines.nodes([], driver, owner)).slice(0, enginesAskedMax)
   const found = await engines.askAll(asked, 'findImage', { image, ...owner }, lookUpMs)
   const known = lastDeployed(store.view(), image, spec.name, namespace)
-  const hasCopy = known !== undefined || found.some(({ answer }) => answer.id !== undefined)
+  // A remote system may have its own way to the registry, which the leader lacks.
+  const hasCopy = can.remote || known !== undefined || found.some(({ answer }) => answer.id !== undefined)
   const held = new Map(found.map(({ node, answer }) => [node.name, answer]))
   const withinMs = registryMs[isHomemade(held) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
   const { holdings, answer } = await askAbout(image, held, (reference) =>

@@ -10,6 +10,7 @@ import { certificateWorld, refuseBadCertificates } from '../http/certificates.js
 import { refuseBadUsers } from '../http/users.js'
 import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
 import { type ImageWorld, type PinCall, pinImage } from './pin-image.js'
+import { refuseRemoteLacks } from './refuse-remote.js'
 
 export interface PreparedSpec {
   readonly spec: ServiceSpec
@@ -25,7 +26,10 @@ export async function prepareSpec(
 ): Promise<PreparedSpec> {
   const view = world.store.view()
   refuseUnsent(given.task)
-  if (view.outcomeOf(head.requestId) === undefined) refuseClosedSpec(view, head.namespace, given)
+  if (view.outcomeOf(head.requestId) === undefined) {
+    refuseClosedSpec(view, head.namespace, given)
+    refuseRemoteLacks(view, head.namespace, given)
+  }
   if (given.routes !== undefined) refuseBadCertificates(certificateWorld(world), service, given, head.namespace)
   if (given.routes !== undefined) refuseBadUsers(certificateWorld(world), given.routes, head.namespace)
   // A retried request must get its first outcome, even if the registry has gone since.

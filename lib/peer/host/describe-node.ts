@@ -6,8 +6,10 @@ import type { DriverStatus, NodeDescription } from '../../model/node.js'
 import { thisHost } from './system-world.js'
 
 /** Describes this process and its host for the node record. */
-export function describeNode(drivers: readonly RuntimeDriver[], generic: GenericIds = {}): NodeDescription {
-  const { hostname, os, arch, pid, cpus, memoryBytes } = thisHost()
+export async function describeNode(drivers: readonly RuntimeDriver[], generic: GenericIds = {}): Promise<NodeDescription> {
+  const { hostname, os, arch, pid, ...own } = thisHost()
+  // The tasks of a remote driver use none of this host's processors and memory.
+  const { cpus, memoryBytes } = (await drivers.find(({ abilities }) => abilities?.includes('remote'))?.describe()) ?? own
   const resources = { cpuNanos: Math.round(cpus * 1e9), memoryBytes }
   const statuses = drivers.flatMap((driver) =>
     driver.attach && driver.status ? [[driver.name, bounded(driver.status())] as const] : [],

@@ -119,7 +119,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   const reportFiles = filesReporter(caller, peer.id)
   peer.agent = new Agent({
     node: peer.id,
-    description: async () => describeNode(peer.options.drivers, peer.options.genericResources),
+    description: () => describeNode(peer.options.drivers, peer.options.genericResources),
     generic: peer.options.genericResources,
     address: () => peer.known().address,
     drivers: peer.options.drivers,
