@@ -17,6 +17,7 @@ const entries = {
   drivers: 'lib/drivers/index.ts',
   compose: 'lib/compose/index.ts',
   'docker-api': 'lib/docker-api/index.ts',
+  kubernetes: 'lib/drivers/kubernetes/index.ts',
   queue: 'lib/queue/index.ts',
   'node-cron': 'lib/coordination/node-cron.ts',
   'socket-io': 'lib/adapters/socket-io/index.ts',

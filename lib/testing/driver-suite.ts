@@ -49,6 +49,8 @@ export interface DriverSuite {
   readonly logBytesMax: number
   /** Whether all drivers from `make` share a directory, so that logs outlive a driver. */
   readonly keepsLogs?: boolean | undefined
+  /** The runtime keeps one log for both streams, so the driver reports every line as stdout. */
+  readonly mergesStreams?: boolean | undefined
   /** A writable mount that outlives a task. Needed by a driver that declares `mounts`. The caller removes its data. */
   readonly mount?: Mount | undefined
 }
@@ -171,20 +173,25 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
 
   await check('keeps lines with stream and time, in order within a stream', async (t, make) => {
     const texts = ['one', '', 'two words', 'ünïcödé ✓', '  spaces  ']
-    const unit = await make(
-      commands.print([...texts.map((text) => ({ stream: 'stdout' as const, text })), { stream: 'stderr', text: 'oops' }]),
-    )
+    const printed = texts.map((text) => ({ stream: 'stdout' as const, text }))
+    const unit = await make(commands.print([...printed, { stream: 'stderr', text: 'oops' }]))
     await unit.start(never)
     await unit.wait()
     const lines = await linesOf(unit)
-    t.equal(textsOf(lines, 'stdout'), texts.join('\n'))
-    t.equal(textsOf(lines, 'stderr'), 'oops')
+    const isMerged = suite.mergesStreams === true
+    // A merged log has no order between the streams.
+    const [errors, output] = isMerged
+      ? [lines.filter(({ text }) => text === 'oops'), lines.filter(({ text }) => text !== 'oops')]
+      : [lines, lines]
+    t.equal(textsOf(output, 'stdout'), texts.join('\n'))
+    t.equal(textsOf(errors, isMerged ? 'stdout' : 'stderr'), 'oops')
     t.ok(
       lines.every(({ at }) => !Number.isNaN(at.getTime())),
       'every line has a time',
     )
-    t.equal(textsOf(await linesOf(unit, { tail: 2, streams: ['stdout'] }), 'stdout'), texts.slice(-2).join('\n'), 'tail')
-    t.equal((await linesOf(unit, { streams: ['stderr'] })).length, 1, 'one stream')
+    const lastTwo = textsOf(lines, 'stdout').split('\n').slice(-2).join('\n')
+    t.equal(textsOf(await linesOf(unit, { tail: 2, streams: ['stdout'] }), 'stdout'), lastTwo, 'tail')
+    t.equal((await linesOf(unit, { streams: ['stderr'] })).length, isMerged ? 0 : 1, 'one stream')
     t.equal((await linesOf(unit, { since: new Date(Date.now() + longMs) })).length, 0, 'since')
     t.equal((await linesOf(unit, { tail: 0 })).length, 0, 'none')
   })
@@ -249,7 +256,7 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
         await first.close?.()
         const next = await suite.make()
         const log = (await next.kept?.())?.get(task.id)
-        t.equal(log && textsOf(await all(log.logs({})), 'stderr'), 'why it ended')
+        t.equal(log && textsOf(await all(log.logs({})), suite.mergesStreams ? 'stdout' : 'stderr'), 'why it ended')
         t.equal(log && (await all(log.logs({ follow: true, tail: 1 }))).length, 1, 'nothing more will come')
         await log?.remove()
         await next.close?.()

@@ -36,6 +36,7 @@ export const titles = {
   'skein/drivers': 'Drivers, which run tasks',
   'skein/compose': 'Reading stack files',
   'skein/docker-api': 'Docker’s Engine API for a cluster',
+  'skein/kubernetes': 'The driver that runs tasks as pods',
   'skein/queue': 'Job queues',
   'skein/node-cron': 'A coordinator for node-cron',
   'skein/socket.io': 'An adapter for socket.io',

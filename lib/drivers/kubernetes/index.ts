@@ -1,0 +1,8 @@
+/**
+ * drivers/kubernetes: runs tasks as pods, from a peer that is a pod itself.
+ *
+ * May import: base, model. Must never know: the cluster, sessions, why a task exists.
+ * @module
+ */
+export { kubernetesDriver } from './kubernetes-driver.js'
+export type { KubernetesDriverOptions } from './options.js'

@@ -1,0 +1,67 @@
+/** Reads what the API server reports about a task's pod. Pure. */
+import type { UnitEnd } from '../driver.js'
+
+interface Reason {
+  readonly reason?: string
+  readonly message?: string
+}
+
+export interface LivePod {
+  readonly metadata: {
+    readonly name: string
+    readonly uid: string
+    readonly resourceVersion: string
+    readonly labels?: Readonly<Record<string, string>>
+    readonly deletionTimestamp?: string
+    readonly deletionGracePeriodSeconds?: number
+  }
+  readonly status?: Reason & {
+    readonly phase?: string
+    readonly podIP?: string
+    readonly conditions?: readonly (Reason & { readonly type: string; readonly status: string })[]
+    readonly containerStatuses?: readonly {
+      readonly name: string
+      readonly state?: {
+        readonly waiting?: Reason
+        readonly running?: object
+        readonly terminated?: Reason & { readonly exitCode: number }
+      }
+    }[]
+  }
+}
+
+export type PodState =
+  | { readonly is: 'waiting'; readonly why: string | undefined }
+  | { readonly is: 'running' }
+  /** Its program never ran, and will not. */
+  | { readonly is: 'refused'; readonly why: string }
+  | { readonly is: 'ended'; readonly end: UnitEnd }
+
+export const killedCode = 137
+
+/** The kubelet would retry these for ever. The task fails instead, so that its restart policy and its rollout decide. */
+const hopeless = /^(ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImageName|CreateContainer(Config)?Error)$/
+
+/** @param container The task's container. An admission rule may have added others. */
+export function stateOf({ status = {} }: LivePod, container: string): PodState {
+  const { waiting, running, terminated } = status.containerStatuses?.find(({ name }) => name === container)?.state ?? {}
+  const disruption = status.conditions?.find(({ type, status }) => type === 'DisruptionTarget' && status === 'True')
+  if (terminated?.reason === 'StartError') return { is: 'refused', why: wordsOf(terminated) }
+  if (terminated !== undefined || status.phase === 'Failed') {
+    const code = terminated?.exitCode ?? killedCode
+    const cause = status.reason === undefined ? disruption : status
+    // A job that exits with 0 on an eviction's signal has not done its work.
+    if (cause) return { is: 'ended', end: { code: code || killedCode, why: `Kubernetes ended its pod: ${wordsOf(cause)}` } }
+    return { is: 'ended', end: terminated?.reason === 'OOMKilled' ? { code, why: 'ran out of memory and was killed' } : { code } }
+  }
+  if (running !== undefined && status.podIP !== undefined) return { is: 'running' }
+  // A node limits its own pulls a second, which many new replicas exceed.
+  if (waiting && hopeless.test(waiting.reason ?? '') && !waiting.message?.includes('QPS exceeded'))
+    return { is: 'refused', why: wordsOf(waiting) }
+  const cause = status.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False') ?? waiting
+  return { is: 'waiting', why: cause?.message === undefined ? undefined : wordsOf(cause) }
+}
+
+export function wordsOf({ reason, message }: Reason): string {
+  return [reason, message].filter(Boolean).join(': ')
+}

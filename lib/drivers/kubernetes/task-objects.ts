@@ -1,0 +1,67 @@
+/** The objects that the driver creates for a task: a pod, and one Secret with all its secrets and configs. Pure. */
+import { createHash } from 'node:crypto'
+import type { Assigned } from '../driver.js'
+import type { Container } from './exec.js'
+import { podSpecOf } from './pod.js'
+import { annotationsOf, bytesQuantity, plainName } from './pod-names.js'
+import { peerLabel } from './watch.js'
+
+export interface Owner {
+  readonly name: string
+  readonly uid: string
+}
+
+/** A task always gets the same name, so that a repeated request creates no second pod. */
+export function containerOf({ id, service, serviceName = service, slot }: Assigned, node: string): Container {
+  const digest = createHash('sha256').update(`${node} ${id}`).digest('hex').slice(0, 10)
+  return { pod: `${plainName(`${serviceName}-${slot}`, 52)}-${digest}`, container: plainName(serviceName) }
+}
+
+export function podOf({ id, service, slot, spec }: Assigned, where: Container, peer: Owner): object {
+  const env = { ...spec.env, SKEIN_TASK: id, SKEIN_SERVICE: service, SKEIN_SLOT: slot }
+  const pod = podSpecOf(
+    { ...spec, env },
+    { name: where.container, placeOf: (kind, _, index) => ({ kind: 'Secret', name: where.pod, key: `${kind}-${index}` }) },
+  )
+  const [container] = pod.containers
+  const tmpfs = (spec.mounts ?? []).filter((mount) => mount.type === 'tmpfs')
+  const mounts = tmpfs.map(({ target, readOnly }, at) => ({ name: `tmpfs-${at}`, mountPath: target, readOnly }))
+  const volumes = tmpfs.map(({ sizeBytes }, at) => ({
+    name: `tmpfs-${at}`,
+    emptyDir: { medium: 'Memory', sizeLimit: sizeBytes ? bytesQuantity(sizeBytes) : undefined },
+  }))
+  return {
+    metadata: {
+      ...ownedBy(peer, where.pod),
+      labels: { [peerLabel]: peer.uid, 'skein.service': where.container, 'app.kubernetes.io/managed-by': 'skein' },
+      annotations: { ...annotationsOf(spec.container?.labels), 'skein.task': id },
+    },
+    spec: {
+      ...pod,
+      // Only skein restarts a task.
+      restartPolicy: 'Never',
+      containers: [{ ...container, volumeMounts: [...mounts, ...(container.volumeMounts ?? [])] }],
+      volumes: [...volumes, ...(pod.volumes ?? [])],
+    },
+  }
+}
+
+/** The Secret's `data`, or undefined if the task needs no Secret. */
+export function payloadsOf(task: Assigned): Readonly<Record<string, string>> | undefined {
+  const entries = (['secret', 'config'] as const).flatMap((kind) =>
+    task.spec[`${kind}s`].map(({ target }, index) => {
+      const { buffer, byteOffset, length } = task[`${kind}s`].get(target) ?? new Uint8Array()
+      return [`${kind}-${index}`, Buffer.from(buffer, byteOffset, length).toString('base64')]
+    }),
+  )
+  return entries.length === 0 ? undefined : Object.fromEntries(entries)
+}
+
+/** Kubernetes deletes the Secret with its pod, so the account needs no right to read or delete Secrets. */
+export function secretOf(data: Readonly<Record<string, string>>, pod: Owner): object {
+  return { metadata: ownedBy(pod, pod.name), immutable: true, data }
+}
+
+function ownedBy({ name, uid }: Owner, ownName: string): object {
+  return { name: ownName, ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name, uid }] }
+}
