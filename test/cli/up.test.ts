@@ -291,6 +291,19 @@ t.test('wrong flags exit 2 wherever they are detected, including an empty --dir'
   t.equal(await run(peerWorld().world, 'up --dir', ''), 2)
 })
 
+t.test('up --kubernetes needs its offer, and no other node takes one', async (t) => {
+  const cases = {
+    '--kubernetes --cpus 2': '--cpus 8 --memory 16G',
+    '--memory 1G': '--memory needs --kubernetes',
+    '--kubernetes --cpus 2 --memory 1G --docker /engine.sock': '--docker cannot be used with --kubernetes',
+  }
+  for (const [flags, words] of Object.entries(cases)) {
+    const { world } = peerWorld({})
+    t.equal(await run(world, `up ${flags}`), 2, flags)
+    t.match(world.err(), words)
+  }
+})
+
 t.test('up warns of a credential helper that is not installed', async (t) => {
   const { world, ready } = peerWorld({}, { env: { PATH: t.testdir({ 'docker-credential-there': '' }) } })
   const code = run(world, 'up --docker /engine.sock --credential-helper a.test=there --credential-helper b.test=typo')

@@ -12,12 +12,13 @@ import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { sayFailure } from '../failure.js'
 import { count, duration, gathered, hostPort, listenAt, longDuration, memoryBytes, pair, pairOf } from '../flags.js'
 import { journalLine, leaderLine } from '../journal.js'
+import { addKubernetesFlags, type KubernetesFlags, kubernetesOptions } from '../kubernetes-flags.js'
 import { deservesRestart, noRestartHelps } from '../restart.js'
 import { wordsOf } from '../service-spec/setting.js'
 import { dataDir, passphraseIn } from '../session.js'
 import type { CliSignal, CliWorld, PeerHandle } from '../world.js'
 
-interface UpOptions extends EngineFlags {
+interface UpOptions extends EngineFlags, KubernetesFlags {
   readonly dir?: string
   readonly listen?: string
   readonly advertise?: string
@@ -49,7 +50,7 @@ interface UpOptions extends EngineFlags {
 }
 
 export function addUpCommand(program: Command, world: CliWorld, finish: (code: number) => void): void {
-  addEngineFlags(program.command('up'))
+  addKubernetesFlags(addEngineFlags(program.command('up')))
     .description('run a peer here until it is told to stop: it comes back from its directory, else joins, else founds a cluster')
     .option('--dir <dir>', 'where its votes, log and keys live (env SKEIN_DIR, default ./.skein)')
     .option(
@@ -110,9 +111,9 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
     const dir = dataDir(world, options)
     const peer = await world.createPeer({
       ...peerOptions(world, options, dir, starting.signal),
-      ...(await engineOptions(world, options, dir)),
+      ...((await kubernetesOptions(options)) ?? (await engineOptions(world, options, dir))),
     })
-    if (options.keepTasks) await rememberEngine(world, options, dir)
+    if (options.keepTasks && !options.kubernetes) await rememberEngine(world, options, dir)
     await sayReady(world, peer, dir, format, options.invite ?? false)
     if (peer.role === 'manager') void keepJournal(world, peer, ended.signal)
     const first = await Promise.race([told.promise, peer.ended.then((error) => ({ error }))])

@@ -1,0 +1,4 @@
+# Put the file that `npm pack` makes of skein beside this one.
+FROM node:24-alpine
+COPY skein-*.tgz /tmp/
+RUN npm install --global /tmp/skein-*.tgz
