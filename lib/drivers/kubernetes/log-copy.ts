@@ -59,7 +59,7 @@ export async function copyLog(api: Api, where: Container, book: LogBook, exited:
       if (statusOf(error) === 404) return
       if (statusOf(error) === 403 && !isExplained) {
         isExplained = true
-        await book.append('stderr', [Buffer.from(`[skein: the log cannot be read: ${messageOf(error)}]\n`)], new Date(0))
+        await book.append('stderr', [Buffer.from(`[skein: the log cannot be read: ${messageOf(error)}]\n`)])
       }
     }
     if (isLast && (statusOf(failure) !== 429 || attempt > 5)) return

@@ -1,7 +1,8 @@
 /** Measures pods by the metrics API. In a Kubernetes without one, it reads each pod's cgroup with a command. */
+import { messageOf } from '../../base/errors.js'
 import { known } from '../../model/usage.js'
 import type { UnitUsage } from '../driver.js'
-import { type Api, isPassing } from './api.js'
+import type { Api } from './api.js'
 import { type Container, execIn } from './exec.js'
 import { peerLabel } from './watch.js'
 
@@ -43,7 +44,7 @@ export class PodMeter {
       if (pods === undefined) {
         if (!hasGrep) return undefined
         return await this.#readCgroup(where, exited).catch((error: unknown) => {
-          hasGrep = isPassing(error)
+          hasGrep = !messageOf(error).includes('executable file not found')
           return undefined
         })
       }
