@@ -162,7 +162,7 @@ test("a restarted peer keeps its tasks' pods and deletes the others, and no pod 
 
 t.test('the contract, and the cases above', { timeout: 480_000 }, async (t) => {
   // A pod takes seconds to start and to end, so the checks run side by side.
-  t.jobs = checks.size
+  t.jobs = 8
   await Promise.all([...checks].map(([name, body]) => t.test(name, slow, body)))
   await eventually("the suite's pods are gone", async () => (await ns.pods(ofSuite)).length === 0)
 })

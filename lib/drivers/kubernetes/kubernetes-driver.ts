@@ -40,7 +40,7 @@ export function kubernetesDriver(options: KubernetesDriverOptions): RuntimeDrive
       pods?.close()
       pods = new Pods(settings, host)
     },
-    status: () => pods?.status() ?? {},
+    status: () => ({ runtime: 'Kubernetes', allowsPrivileged: settings.allowPrivileged, ...pods?.status() }),
     describe: async () => ({ cpus: settings.cpus, memoryBytes: settings.memoryBytes, limits: 'enforced' }),
     prepare: (task) => attached().prepare(task),
     recover: (tasks) => attached().recover(tasks),
@@ -86,12 +86,16 @@ class Pods {
 
   status(): DriverStatus {
     const trouble = this.#troubles.get('watch') ?? this.#troubles.get('delete')
-    return { runtime: 'Kubernetes', ...(trouble !== undefined && { trouble }) }
+    return trouble === undefined ? {} : { trouble }
   }
 
   async prepare(task: Assigned): Promise<Unit> {
     const payloads = payloadsOf(task)
     for (const data of task.secrets.values()) data.fill(0)
+    if (task.spec.container?.privileged && !this.#settings.allowPrivileged) {
+      const why = 'privileged containers are not allowed; start the peer with --allow-privileged'
+      throw new SkeinError('ERR_SKEIN_TASK_REJECTED', why, { task: task.id })
+    }
     for (const { path, why } of podGapsOf(task.spec)) {
       if (vitalPaths.includes(path)) throw new SkeinError('ERR_SKEIN_TASK_REJECTED', `${path}: ${why}`, { task: task.id })
       if (this.#warned.has(`${task.service} ${path}`)) continue

@@ -2,13 +2,15 @@
 import { messageOf } from '../../base/errors.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { LogBook } from '../log-book.js'
-import { type Api, retryMs, statusOf } from './api.js'
+import { type Api, isPassing, retryMs, statusOf } from './api.js'
 import type { Container } from './exec.js'
 
 /** Such as `2030-01-31T12:00:00.123456789Z `. */
 const stampForm = /^(\d{4}-\d\d-\d\dT[\d:]{8})(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) /
 const stampBytesMax = 36
 const newline = 0x0a
+/** The end of the task waits for these retries of the last request. */
+const lastTriesMax = 3
 
 /**
  * Resolves when the container has ended and its last lines are copied, or when the log is gone. Never rejects.
@@ -19,7 +21,7 @@ export async function copyLog(api: Api, where: Container, book: LogBook, exited:
   let lastNanos = 0n
   // An earlier peer has kept only milliseconds.
   for await (const { at } of book.read({ tail: 1 })) lastNanos = BigInt(at.getTime() + 1) * 1_000_000n - 1n
-  let isExplained = false
+  let [isExplained, lastTries] = [false, 0]
 
   async function read(follow: boolean): Promise<void> {
     const since = lastNanos > 0n && { sinceTime: new Date(Number(lastNanos / 1_000_000_000n) * 1_000).toISOString() }
@@ -62,7 +64,7 @@ export async function copyLog(api: Api, where: Container, book: LogBook, exited:
         await book.append('stderr', [Buffer.from(`[skein: the log cannot be read: ${messageOf(error)}]\n`)])
       }
     }
-    if (isLast && (statusOf(failure) !== 429 || attempt > 5)) return
+    if (isLast && (!isPassing(failure) || ++lastTries > lastTriesMax)) return
     await api.pause(1_000 + retryMs(attempt, failure), isLast ? undefined : exited)
   }
 }

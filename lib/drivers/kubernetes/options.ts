@@ -16,6 +16,8 @@ export interface KubernetesDriverOptions {
   readonly server?: string | undefined
   /** The directory with the account's files `token`, `ca.crt` and `namespace`. Default: where Kubernetes mounts them. */
   readonly accountDir?: string | undefined
+  /** Whether this node runs pods with `container.privileged`. Default false. */
+  readonly allowPrivileged?: boolean | undefined
   /** A task fails if its pod waits longer than this, for example for a node with room. Default 600,000. */
   readonly startTimeoutMs?: number | undefined
   /** Bytes of each of a task's two log files, from 32 KiB. Default 1 MiB. */
@@ -38,6 +40,7 @@ const rules: Readonly<Record<keyof KubernetesDriverOptions, Rule>> = {
   pod: text('the name of a pod', /^[a-z0-9][-a-z0-9.]{0,252}$/),
   server: ['an https: URL', (value) => typeof value === 'string' && value.startsWith('https://') && URL.canParse(value)],
   accountDir: text('a path', /./),
+  allowPrivileged: ['true or false', (value) => typeof value === 'boolean'],
   startTimeoutMs: whole(1, timerMaxMs),
   logBytesMax: whole(2 * lineBytesMax),
 }
@@ -58,6 +61,7 @@ export function resolveKubernetesOptions(options: KubernetesDriverOptions) {
     pod: options.pod ?? hostname(),
     server: options.server?.replace(/\/$/, '') ?? serverOfPod(),
     accountDir: options.accountDir ?? '/var/run/secrets/kubernetes.io/serviceaccount',
+    allowPrivileged: options.allowPrivileged ?? false,
     startTimeoutMs: options.startTimeoutMs ?? 600_000,
     logBytesMax: options.logBytesMax ?? 1024 ** 2,
   }

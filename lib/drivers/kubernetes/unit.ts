@@ -24,8 +24,11 @@ export interface PodParts {
   removeLog(): Promise<void>
 }
 
-/** The end of a task waits this long for its last lines, and as long again for its pod's deletion. */
-const cleanupMs = 5_000
+/**
+ * The end of a task waits at most this long for its last lines, and as long again for its pod's deletion. With less, a busy
+ * Kubernetes loses the log of a short task. With more, a lost node delays the task's replacement.
+ */
+const cleanupMs = 30_000
 /** A pod that stays this long past its grace period is on a lost node, where no kubelet confirms its end. */
 const lostAfterMs = 30_000
 /** Only events tell why a container is not created. Most pods run before the first look. */
@@ -125,7 +128,7 @@ export class PodUnit implements Unit {
     else if (graceMs < (this.#graceMs ?? Number.POSITIVE_INFINITY)) {
       this.#graceMs = graceMs
       await this.#creating
-      if (this.#copying !== undefined) await this.#briefly(this.#logRequested.promise)
+      if (this.#copying !== undefined) await this.#bounded(this.#logRequested.promise)
       // With 0, Kubernetes would forget the pod while its container still runs.
       if (!this.#exited.signal.aborted && !(await this.#parts.delete(Math.max(1, Math.ceil(graceMs / 1_000))))) this.gone()
     }
@@ -192,16 +195,16 @@ export class PodUnit implements Unit {
     this.#exited.abort()
     this.#leaving.resolve()
     const { book, ended } = this.#parts
-    await this.#briefly(this.#copying)
+    await this.#bounded(this.#copying)
     await book.close().catch(() => {}) // a full disk must not hide the end
     // Even a creation that failed may have left a pod.
     if (this.#creating !== undefined || this.isCreated)
-      await this.#briefly(Promise.resolve(this.#creating).then(() => this.#parts.delete(1)))
+      await this.#bounded(Promise.resolve(this.#creating).then(() => this.#parts.delete(1)))
     ended()
     this.#ended.resolve(end)
   }
 
-  async #briefly(work: Promise<unknown> | undefined): Promise<void> {
+  async #bounded(work: Promise<unknown> | undefined): Promise<void> {
     const done = new AbortController()
     await Promise.race([work, this.#parts.api.pause(cleanupMs, done.signal)])
     done.abort()

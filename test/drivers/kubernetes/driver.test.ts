@@ -45,6 +45,25 @@ t.test('options are checked by name', async (t) => {
     })
 })
 
+t.test('a privileged pod needs the consent of the operator', async (t) => {
+  const privileged = { container: { privileged: true } }
+  await t.rejects((await setUp(t)).start(privileged), /--allow-privileged/)
+  await t.resolves((await setUp(t, { allowPrivileged: true })).start(privileged))
+})
+
+t.test("a task's end waits for its log, before the pod is deleted with it", async (t) => {
+  const { api, start } = await setUp(t)
+  api.born = statusWith({ terminated: { exitCode: 0 } })
+  api.overrides.set('GET pods/log', (response) =>
+    api.count('GET pods/log') < 3 ? response.writeHead(503).end() : response.end(`2030-01-01T00:00:00Z ${api.pods.size} pod\n`),
+  )
+  const unit = await start()
+  await unit.wait()
+  const texts: string[] = []
+  for await (const { text } of unit.logs({})) texts.push(text)
+  t.same([texts, api.pods.size], [['1 pod'], 0])
+})
+
 t.test('a missing right to watch is reported on the node until it is granted', async (t) => {
   const { api, driver, trouble } = await setUp(t)
   api.refuse('WATCH pods', 403, forbidden('watch', 'pods'))
