@@ -82,6 +82,7 @@ const simulations = [
 
 /** These files start first, so that no processor waits for one of them at the end. */
 export const longest = [
+  'system/one-kubernetes',
   'system/shop-tutorial',
   'system/namespaces',
   'system/names-containers',
@@ -138,6 +139,7 @@ export const crowded = [
   'cluster/secrets',
   'cluster/upgrade',
   'system/chaos',
+  'system/one-kubernetes',
 ]
 
 /** The tests of images, builds and names. They depend on the engine's version and on its image store. */
@@ -171,6 +173,7 @@ export function isInSuite(suite, name) {
 /** The name of the process that runs this file. Loading tap and lib/ costs a second, which is more than most files take. */
 export function batchOf(name) {
   if (onOneEngine.includes(name)) return 'system/one-engine'
+  if (name.startsWith('system/kubernetes-')) return 'system/one-kubernetes'
   const folder = batched.find((start) => name.startsWith(start))
   if (folder !== undefined) return `${folder}*`
   return isInSuite('quick', name) && name.includes('/') ? `${name.split('/')[0]}/*` : name

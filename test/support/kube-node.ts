@@ -30,7 +30,10 @@ const sysctls = {
   'kernel/keys/root_maxbytes': 25_000_000,
 }
 
-/** No flag moves all that the kubelet keeps in /var. The lab's janitor removes the control groups. */
+/**
+ * No flag moves all that the kubelet keeps in /var. The lab's janitor removes the control groups.
+ * The pods get the weight of six processes. By default all of them share that of one, and starve beside other tests.
+ */
 const setUp = `set -e
 mount -t tmpfs kube /var/lib
 mount -t tmpfs kube /var/log
@@ -43,8 +46,9 @@ ip addr add ${nodeAddress}/22 dev kube0
 ip link set kube0 up
 ip route add ${services} dev kube0
 cd /sys/fs/cgroup
-if [ -e cgroup.controllers ]; then mkdir -p "$1"; exit; fi
+if [ -e cgroup.controllers ]; then mkdir -p "$1"; [ ! -e "$1/cpu.weight" ] || echo 600 > "$1/cpu.weight"; exit; fi
 for hierarchy in */; do mkdir -p "$hierarchy$1"; done
+[ ! -e "cpu/$1/cpu.shares" ] || echo 6144 > "cpu/$1/cpu.shares"
 for file in cpuset.cpus cpuset.mems; do [ ! -e cpuset/$file ] || cat cpuset/$file > "cpuset/$1/$file"; done`
 
 const containerdConfig = `version = 2
