@@ -1,0 +1,8 @@
+FROM node:22-alpine
+WORKDIR /app
+COPY skein-*.tgz ./
+RUN npm install --no-audit --no-fund ./skein-*.tgz
+COPY counter.mjs ./
+# A number, because Kubernetes cannot tell that a name is not root.
+USER 1000
+CMD ["node", "counter.mjs"]

@@ -1,0 +1,81 @@
+# The counter without volumes. Its state lives in the memory of the running pods.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: counter
+spec:
+  replicas: 3
+  # A new pod has the state before an old pod stops.
+  strategy:
+    rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
+  selector:
+    matchLabels: { app: counter }
+  template:
+    metadata:
+      labels: { app: counter }
+    spec:
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: counter }
+      containers:
+        - name: counter
+          image: counter:1
+          env:
+            - name: SKEIN_TOKEN
+              valueFrom:
+                secretKeyRef: { name: counter, key: token }
+            - { name: SKEIN_PEERS, value: "counter-peers:7470" }
+          ports:
+            - { name: http, containerPort: 8080 }
+            - { name: monitoring, containerPort: 9323 }
+          resources:
+            requests: { cpu: 50m, memory: 128Mi }
+          readinessProbe:
+            httpGet: { path: /readyz, port: monitoring }
+            periodSeconds: 1
+            # Longer than an election, which makes every pod unready at once.
+            failureThreshold: 10
+          livenessProbe:
+            httpGet: { path: /livez, port: monitoring }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          lifecycle:
+            # The Service stops sending requests before the server gets SIGTERM.
+            preStop:
+              sleep: { seconds: 5 }
+---
+# The peers find each other by this name. They must do so before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: counter-peers
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: { app: counter }
+  ports:
+    - { name: skein, port: 7470 }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: counter
+spec:
+  selector: { app: counter }
+  ports:
+    - { name: http, port: 80, targetPort: http }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: counter
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: counter }
