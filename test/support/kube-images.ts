@@ -1,6 +1,6 @@
 /** Stand-in images for the tests' Kubernetes, which reaches no registry. Each is loaded straight into the node. */
 import { createHash } from 'node:crypto'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { baseFiles, librariesOf, type StandIn, searchPath, setpriv } from '../drill/images/base.js'
 import { copies, type Files, packLayer, run, script } from '../drill/images/layer.js'
@@ -74,7 +74,8 @@ function skeinFiles(): Files {
 async function layerOf(files: Files): Promise<string> {
   const bytes = await packLayer(files, home)
   const digest = createHash('sha256').update(bytes).digest('hex')
-  writeFileSync(join(home, digest), bytes)
+  // Another image may have the same layer, and tar may be reading it now.
+  if (!existsSync(join(home, digest))) writeFileSync(join(home, digest), bytes)
   return digest
 }
 
