@@ -79,6 +79,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   web: ['base', 'model', 'contract', 'raft/core'],
   compose: ['base', 'model'],
   adapters: ['base', 'model', 'contract'],
+  kubernetes: ['base', 'model', 'drivers'],
   grader: ['base', 'sim'],
   'docker-api': ['base', 'model', 'contract', 'compose', 'drivers'],
 }

@@ -88,7 +88,7 @@ export function originOf(stack: Pick<Stack, 'warnings'>): Origin | undefined {
   return origins.get(stack.warnings)
 }
 
-function originFrom({ name, source, services, files, lines, named }: ParsedFiles): Origin {
+export function originFrom({ name, source, services, files, lines, named }: ParsedFiles): Origin {
   return {
     files,
     dir: lines.dirOf(1),
@@ -105,7 +105,7 @@ export async function outlineFrom(files: readonly string[], supply: Supply): Pro
   return { ...accepted(parsed), text: printStack(parsed.source as SourceMap, parsed.lines) }
 }
 
-interface ParsedFiles extends ParsedStack {
+export interface ParsedFiles extends ParsedStack {
   /** As the caller named them. */
   readonly files: readonly string[]
   readonly file: Stack['file']
@@ -113,7 +113,7 @@ interface ParsedFiles extends ParsedStack {
   readonly named: (text: string) => string
 }
 
-async function parseFiles(files: readonly string[], supply: Supply): Promise<ParsedFiles> {
+export async function parseFiles(files: readonly string[], supply: Supply): Promise<ParsedFiles> {
   const { stack, cwd, read, enclosure } = supply
   if (stack !== undefined && !(typeof stack === 'string' && stackNameForm.test(stack))) {
     const rule = 'letters, digits, - and _, at most 63, the first a letter or digit'
@@ -131,7 +131,7 @@ async function parseFiles(files: readonly string[], supply: Supply): Promise<Par
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_STACK */
-function accepted({
+export function accepted({
   name,
   file,
   files,
@@ -207,7 +207,7 @@ async function readContent(path: string, read: ReadFile): Promise<Content> {
   }
 }
 
-async function readPayload(
+export async function readPayload(
   kind: PayloadKind,
   { name, labels, from, at }: DesiredPayload,
   findings: Findings,

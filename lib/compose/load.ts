@@ -46,7 +46,8 @@ export async function outlineStack(
   return await outlineFrom([file].flat(), supplyOf(options))
 }
 
-function supplyOf({ stack, env = {}, read = readFileOrStdin, cwd = process.cwd(), nodes }: LoadStackOptions): Supply {
+/** @internal */
+export function supplyOf({ stack, env = {}, read = readFileOrStdin, cwd = process.cwd(), nodes }: LoadStackOptions): Supply {
   return { stack, env, read, cwd, nodes }
 }
 

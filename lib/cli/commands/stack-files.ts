@@ -52,7 +52,7 @@ export async function printConfig(session: Session, name: string | undefined, fl
   return exitCodes.done
 }
 
-async function loadOptions(
+export async function loadOptions(
   session: Session,
   stack: string | undefined,
   { envFile, profile }: FileFlags,
@@ -62,7 +62,7 @@ async function loadOptions(
   return { stack, env, cwd, read: fileReader(session) }
 }
 
-function filesOf({ world: { cwd, env } }: Session, { composeFile }: FileFlags): readonly string[] {
+export function filesOf({ world: { cwd, env } }: Session, { composeFile }: FileFlags): readonly string[] {
   const files =
     composeFile?.flatMap((each) => filesIn(each, cwd)) ?? (env.COMPOSE_FILE ? env.COMPOSE_FILE.split(':') : findFiles(cwd))
   return files.map((each) => (each === '-' ? each : resolve(cwd, each)))
@@ -83,7 +83,7 @@ function findFiles(cwd: string): readonly string[] {
 }
 
 /** Prints the notes, sorted by file and line. */
-function sayNotes({ output, world }: Session, { file: first, notHonoured, warnings }: StackOutline): void {
+export function sayNotes({ output, world }: Session, { file: first, notHonoured, warnings }: StackOutline): void {
   const notes = [...notHonoured, ...warnings].map((note) => ({ ...note, file: note.file ?? first }))
   const files = [first, ...new Set(notes.map(({ file }) => file))]
   notes.sort((a, b) => files.indexOf(a.file) - files.indexOf(b.file) || a.line - b.line)

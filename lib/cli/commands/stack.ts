@@ -1,10 +1,5 @@
 import { type Command, Option } from 'commander'
-import { SkeinError } from '../../base/errors.js'
-import type { Cluster } from '../../contract/cluster.js'
-import type { List } from '../../contract/objects.js'
-import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
-import { stackLabel } from '../../model/stack-label.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count, planVersion } from '../flags.js'
@@ -14,11 +9,13 @@ import { reachedText } from '../progress.js'
 import type { Session } from '../session.js'
 import { serviceColumns } from './service.js'
 import { type DeployFlags, deploy } from './stack-deploy.js'
+import { printExport } from './stack-export.js'
 import { addFileOptions, printConfig } from './stack-files.js'
 import { history, rollBackStack } from './stack-history.js'
 import { planStack } from './stack-plan.js'
 import { shownStackCall } from './stack-progress.js'
-import { compare, inSlotOrder, taskColumns } from './task.js'
+import { servicesOf } from './stack-services.js'
+import { inSlotOrder, taskColumns } from './task.js'
 
 export function addStackCommands(program: Command, act: Act): void {
   const stack = program.command('stack').description('services that belong together, from one file or several')
@@ -41,6 +38,10 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('--prune', 'as for deploy')
     .option('--exit-code', exitCodeWords)
     .action(act(planStack))
+  addFileOptions(add('export [stack]', "print Kubernetes' manifests for a stack file, or for the named running stack"), 'found')
+    .requiredOption('--kubernetes', 'the format of the export')
+    .option('--registry <prefix>', 'where you will push built images, such as ghcr.io/team')
+    .action(act(printExport))
   add('history <stack>', 'list its releases: who deployed what, when, and how it ended').action(act(history))
   add('rollback <stack>', 'return to an earlier release with its images, secrets and configs, and wait')
     .option(
@@ -133,12 +134,4 @@ async function remove(
   const value = { removed, configsRemoved, networksRemoved, ...(secretsRemoved.length > 0 && { secretsRemoved }) }
   session.output.value(value, lines, [...removed, ...secretsRemoved, ...configsRemoved, ...networksRemoved])
   return exitCodes.done
-}
-
-/** `stacks.get` would also list secrets, which a worker's key may not. */
-async function servicesOf(session: Session, cluster: Cluster, stack: string): Promise<List<Service>> {
-  const found = await cluster.services.list({ labels: { [stackLabel]: stack } }, session.call)
-  if (found.items.length > 0) return { ...found, items: [...found.items].sort((a, b) => compare(a.name, b.name)) }
-  const words = `no stack "${stack}"; skein stack ls lists what there is`
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'stack', ref: stack })
 }

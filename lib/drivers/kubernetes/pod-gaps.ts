@@ -73,7 +73,7 @@ const owner = (id: number) => id !== 0 && 'the file belongs to root, and all use
 const payload: Fates<PayloadRef> = { id: true, target: true, uid: owner, gid: owner, mode: true }
 
 /** The driver declares that it lacks these fields, or the agent carries them out. The export translates them itself. */
-type LeftToCaller = 'mounts' | 'health' | 'ready' | 'networks' | 'localImage' | 'files' | 'selfFenceAfterMs' | 'options'
+export type LeftToCaller = 'mounts' | 'health' | 'ready' | 'networks' | 'localImage' | 'files' | 'selfFenceAfterMs' | 'options'
 
 const task: Fates<Omit<ResolvedTask, LeftToCaller>> = {
   namespace: true,

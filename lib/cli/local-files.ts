@@ -1,0 +1,28 @@
+/** Reads a mounted file or folder of this machine, if it is small enough for a ConfigMap. */
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { join, posix } from 'node:path'
+import type { LocalFile } from '../kubernetes/input.js'
+
+/** A ConfigMap holds 1 MiB. */
+const bytesMax = 1_000_000
+/** Also ends a walk through links that form a circle. */
+const entriesMax = 256
+
+/** Undefined if the path is missing, unreadable, empty or too large. */
+export function readLocalFiles(root: string): readonly LocalFile[] | undefined {
+  const files: LocalFile[] = []
+  const paths = ['']
+  let bytes = 0
+  try {
+    for (const path of paths) {
+      const stats = statSync(join(root, path))
+      if (stats.isDirectory()) for (const name of readdirSync(join(root, path)).sort()) paths.push(posix.join(path, name))
+      bytes += stats.isFile() ? stats.size : 0
+      if (bytes > bytesMax || paths.length > entriesMax) return undefined
+      if (stats.isFile()) files.push({ path, data: readFileSync(join(root, path)), isExecutable: (stats.mode & 0o100) !== 0 })
+    }
+  } catch {
+    return undefined // the export then makes an empty claim, and says so
+  }
+  return files.length > 0 ? files : undefined
+}
