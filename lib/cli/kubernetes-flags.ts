@@ -8,13 +8,14 @@ export interface KubernetesFlags {
   readonly kubernetes?: true
   readonly cpus?: number
   readonly memory?: number
+  readonly allowPrivileged?: boolean
 }
 
 export function addKubernetesFlags(command: Command): Command {
   const kubernetes = new Option('--kubernetes', 'run tasks as pods, and in no other way; the peer must be a pod itself')
   return command
     .optionsGroup('Kubernetes:')
-    .addOption(kubernetes.conflicts(['allowPrivileged', 'addressPool', 'credentialHelper']))
+    .addOption(kubernetes.conflicts(['addressPool', 'credentialHelper']))
     .option('--cpus <number>', 'the CPUs that this node offers to pods', cpus)
     .option('--memory <size>', 'the memory that it offers to them', memoryBytes)
     .optionsGroup('Options:')
@@ -36,7 +37,7 @@ export async function kubernetesOptions(
   if (cpus === undefined || !memory)
     throw refusal('--kubernetes', 'needs the most that the pods may reserve together, such as --cpus 8 --memory 16G')
   const { kubernetesDriver } = await import('../drivers/kubernetes/index.js')
-  return { drivers: [kubernetesDriver({ cpus, memoryBytes: memory })] }
+  return { drivers: [kubernetesDriver({ cpus, memoryBytes: memory, allowPrivileged: flags.allowPrivileged })] }
 }
 
 function refusal(option: string, words: string): SkeinError {

@@ -58,6 +58,8 @@ export function retryMs(attempt: number, error: unknown): number {
 const answerMs = 35_000
 /** More requests at once each cost a TLS handshake, and only queue in the API server. */
 const callsAtOnceMax = 8
+/** A server that has just started denies every right until it has read the Roles. For this long, a denial counts as passing. */
+const startingMs = 30_000
 
 export class Api {
   readonly #settings: KubernetesSettings
@@ -65,6 +67,7 @@ export class Api {
   readonly #closing = new AbortController()
   readonly #inTurn = limited(callsAtOnceMax)
   readonly closed: AbortSignal = this.#closing.signal
+  #awayAtMs = Number.NEGATIVE_INFINITY
 
   constructor(settings: KubernetesSettings) {
     this.#settings = settings
@@ -117,9 +120,11 @@ export class Api {
       sent.setHeader('content-length', Buffer.byteLength(body)).end(body)
       const [response] = (await once(sent, 'response')) as [IncomingMessage]
       if ((response.statusCode ?? 0) < 300) return response
-      throw await refusalOf(response)
+      throw await this.refusalOf(response)
     } catch (error) {
-      throw error instanceof ApiError ? error : this.unreachable(error)
+      if (error instanceof ApiError) throw error
+      this.#awayAtMs = performance.now()
+      throw this.unreachable(error)
     } finally {
       clearTimeout(timer)
     }
@@ -138,6 +143,23 @@ export class Api {
     const isWhole = await sleep(ms, true, { signal: over.signal }).catch(() => false)
     for (const release of releases) release()
     return isWhole
+  }
+
+  async refusalOf(response: IncomingMessage): Promise<ApiError> {
+    const { statusCode: status = 0, headers } = response
+    const body = (await readStreamAtMost(response, 16 * 1024).catch(() => '')).toString()
+    let reason = body.trim()
+    try {
+      reason = String(JSON.parse(body).message ?? reason)
+    } catch {
+      // A proxy, or the API server's limit on requests, answers in plain text.
+    }
+    if (status === 403 && performance.now() - this.#awayAtMs < startingMs)
+      return new ApiError(503, `Kubernetes answers 403, just after an outage: ${reason}`)
+    if (status === 401)
+      reason = "the token of the peer's account has expired or was revoked; restart the peer's pod if this lasts"
+    if (status === 403 && / cannot \w+ resource /.test(reason)) reason += "; add this right to the Role of the peer's account"
+    return new ApiError(status, `Kubernetes answers ${status}: ${reason}`, Number(headers['retry-after']) * 1_000 || 0)
   }
 
   unreachable(error: unknown): ApiError {
@@ -164,18 +186,4 @@ export class Api {
       throw new ApiError(401, `the peer's pod has no account; set automountServiceAccountToken: true (${messageOf(error)})`)
     }
   }
-}
-
-export async function refusalOf(response: IncomingMessage): Promise<ApiError> {
-  const { statusCode: status = 0, headers } = response
-  const body = (await readStreamAtMost(response, 16 * 1024).catch(() => '')).toString()
-  let reason = body.trim()
-  try {
-    reason = JSON.parse(body).message ?? reason
-  } catch {
-    // A proxy, or the API server's limit on requests, answers in plain text.
-  }
-  if (status === 401) reason = "the token of the peer's account has expired or was revoked; restart the peer's pod if this lasts"
-  if (status === 403 && / cannot \w+ resource /.test(reason)) reason += "; add this right to the Role of the peer's account"
-  return new ApiError(status, `Kubernetes answers ${status}: ${reason}`, Number(headers['retry-after']) * 1_000 || 0)
 }

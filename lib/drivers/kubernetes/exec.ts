@@ -3,7 +3,7 @@ import type { WebSocket } from 'ws'
 import { whenAborted } from '../../base/abort.js'
 import { deferred } from '../../base/deferred.js'
 import type { ExecOptions, TerminalSize } from '../driver.js'
-import { type Api, refusalOf } from './api.js'
+import type { Api } from './api.js'
 
 export interface Container {
   readonly pod: string
@@ -35,7 +35,7 @@ export async function execIn(
   const closed = deferred<unknown>()
   let outcome = ''
   let written: Promise<unknown> = Promise.resolve()
-  socket.on('unexpected-response', (_, response) => void refusalOf(response).then(closed.reject))
+  socket.on('unexpected-response', (_, response) => void api.refusalOf(response).then(closed.reject))
   socket.on('error', (error) => (outcome === '' ? closed.reject(api.unreachable(error)) : closed.resolve(written)))
   socket.on('close', () => void written.then(closed.resolve, closed.reject))
   socket.on('open', () => {

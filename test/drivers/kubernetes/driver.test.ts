@@ -133,6 +133,16 @@ t.test("429, a quota's conflict and a lost answer each lead to one pod", async (
   t.same([api.pods.size, api.count('DELETE pods'), unit.host], [3, 0, '10.0.0.2'])
 })
 
+t.test('a denial by a server that has just started is retried', async (t) => {
+  const { api, reasons, start } = await setUp(t)
+  api.overrides.set('POST pods', (response) => {
+    api.refuse('POST pods', 403, forbidden('create', 'pods'), 1)
+    return response.destroy()
+  })
+  await start()
+  t.match(reasons, [/does not answer/, /403, just after an outage/])
+})
+
 t.test('one watch serves all pods, and a new list finds what the watch has missed', async (t) => {
   const { api, driver, start } = await setUp(t)
   await driver.recover?.([])
