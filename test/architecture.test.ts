@@ -220,7 +220,19 @@ t.test('outside drivers/, only model/driver-abilities knows a driver by its name
 t.test('the command line and the dashboard reach a running cluster only through the public client', async (t) => {
   // The process of the demo's peers is no door: it breaks its own links for the story.
   const isDoor = (file: string): boolean => /^(cli|web\/dashboard)\//.test(file) && file !== 'cli/demo/peer-process.ts'
-  const cannotCall = ['base', 'model', 'compose', 'contract', 'cli', 'web', 'grader', 'offline', 'drivers', 'docker-api']
+  const cannotCall = [
+    'base',
+    'model',
+    'compose',
+    'contract',
+    'cli',
+    'web',
+    'grader',
+    'offline',
+    'drivers',
+    'docker-api',
+    'kubernetes',
+  ]
   // These files hold public functions of the package, and helpers that contact nobody.
   const alsoAllowed = [
     'client/connect.ts',

@@ -1,7 +1,7 @@
 /** Reads a mounted file or folder of this machine, if it is small enough for a ConfigMap. */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import type { LocalFile } from '../kubernetes/input.js'
+import type { LocalFile } from '../kubernetes/index.js'
 
 /** A ConfigMap holds 1 MiB. */
 const bytesMax = 1_000_000

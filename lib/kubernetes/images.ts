@@ -59,7 +59,7 @@ function buildCommand(build: ImageBuild, image: string): string {
       ? dockerfile && (posix.isAbsolute(dockerfile) ? dockerfile : posix.join(context, dockerfile))
       : '-'
   const words = [
-    ...['docker', 'build', '-t', image],
+    ...['-t', image],
     ...(file ? ['-f', file] : []),
     ...(target ? ['--target', target] : []),
     ...(network ? ['--network', network] : []),
@@ -69,7 +69,7 @@ function buildCommand(build: ImageBuild, image: string): string {
     ...Object.entries(labels).flatMap(([name, value]) => ['--label', `${name}=${value}`]),
     context,
   ]
-  return words.map(shellWord).join(' ')
+  return `docker build ${words.map(shellWord).join(' ')}`
 }
 
 /** Judges a variable by its name. */
