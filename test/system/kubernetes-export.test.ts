@@ -1,6 +1,6 @@
 /** What `skein stack export --kubernetes` prints, on a real Kubernetes and with no skein in it. */
 import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import t from 'tap'
 import { publicDir } from '../compose/public-files.js'
 import { root } from '../documents.js'
@@ -87,13 +87,18 @@ const skip = existsSync(selfHosted) ? false : 'needs ../shared/data/compose and 
 t.test('the export of every public file that skein reads passes strict validation', { ...slow, skip }, async (t) => {
   const ns = await kube.namespace('public')
   t.teardown(() => ns.remove())
-  const files = [
-    publicDir,
-    ...readdirSync(selfHosted).flatMap((name) => (name.includes('.') ? [] : join(selfHosted, name))),
-  ].flatMap((dir) => readdirSync(dir).flatMap((name) => (/\.ya?ml$/.test(name) ? join(dir, name) : [])))
+  // One file needs a config beside it, and one needs these variables.
+  const copy = t.testdir({
+    'config.txt': 'text',
+    '.env': 'DOMAIN=example.com\nEMAIL=a@example.com\nUSERNAME=a\nHASHED_PASSWORD=x\n',
+  })
+  cpSync(publicDir, copy, { recursive: true })
+  const files = [copy, ...readdirSync(selfHosted).flatMap((name) => (name.includes('.') ? [] : join(selfHosted, name)))].flatMap(
+    (dir) => readdirSync(dir).flatMap((name) => (/\.ya?ml$/.test(name) ? join(dir, name) : [])),
+  )
   let exportedCount = 0
   for (const file of files) {
-    const name = join(basename(dirname(file)), basename(file))
+    const name = dirname(file) === copy ? basename(file) : relative(selfHosted, file)
     const overridden = file.endsWith('.nginx.yml') ? ['-c', 'docker-compose.yml'] : []
     const { code, objects, said } = await exportIn(
       dirname(file),
@@ -109,5 +114,5 @@ t.test('the export of every public file that skein reads passes strict validatio
     else t.same(await refusals(ns, objects), [], `${name}: ${objects.length} objects`)
     exportedCount += Number(code === 0)
   }
-  t.ok(exportedCount >= 10, `${exportedCount} of ${files.length} files are read`)
+  t.ok(exportedCount >= 14, `${exportedCount} of ${files.length} files are read`)
 })
