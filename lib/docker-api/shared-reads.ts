@@ -2,8 +2,11 @@
 import type { Clock } from '../base/clock.js'
 import { pause } from '../base/pause.js'
 
-/** The least time between two calls for one key. It is the most that a request waits, and only if the key was just read. */
-const spacingMs = 40
+/**
+ * The least time between two calls for one key. It is the most that a request waits, and only if the key was just read. A waiting
+ * command reads its service twice in each round, so this also paces its rounds.
+ */
+const spacingMs = 100
 
 export class SharedReads {
   readonly #clock: Clock
