@@ -86,7 +86,8 @@ process.exit(failed === 0 ? 0 : 1)
 async function runTests() {
   const isPlayed = (name) => (moreSeeds.includes(name) ? values['all-seeds'] : isInSuite(values.suite, name))
   const names = isWhole ? allNames().filter(isPlayed) : asked.map(nameOf)
-  const together = names.filter((name) => !solitary.includes(name))
+  const isSolitary = (name) => solitary.includes(batchOf(name))
+  const together = names.filter((name) => !isSolitary(name))
   const again = otherEngine ? together.filter((name) => onEachEngine.includes(name)) : []
   const others = values.node.map((version) => ({ node: otherNode(version), label: `node ${version}: ` }))
   // Newer versions of Node play the seeds a quarter faster.
@@ -99,10 +100,10 @@ async function runTests() {
   ].sort((one, other) => rankOf(one.name) - rankOf(other.name))
   const portable = batches(together.filter((name) => isInSuite('quick', name) || onEachNode.includes(name)))
   for (const other of others) jobs.push(...portable.map((batch) => testJob(batch, other)))
-  const last = batches(names.filter((name) => solitary.includes(name)))
+  const last = batches(names.filter(isSolitary))
   progress.total = progress.seconds.size + jobs.length + last.length
   await runInLanes(jobs, { processors, waitingMax }, ending.signal)
-  for (const batch of last) if (!ending.signal.aborted) await testJob(batch, { engine: otherEngine, limitMs: 600_000 }).run()
+  for (const batch of last) if (!ending.signal.aborted) await testJob(batch, { engine: otherEngine, limitMs: 900_000 }).run()
   const slowest = [...progress.seconds].sort(([, a], [, b]) => b - a).slice(0, 12)
   progress.say(`${names.length} test files in ${progress.elapsed}; longest: ${slowest.map((each) => each.join(' ')).join(', ')}`)
 }

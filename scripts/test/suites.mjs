@@ -82,7 +82,6 @@ const simulations = [
 
 /** These files start first, so that no processor waits for one of them at the end. */
 export const longest = [
-  'system/one-kubernetes',
   'system/shop-tutorial',
   'system/namespaces',
   'system/names-containers',
@@ -139,7 +138,6 @@ export const crowded = [
   'cluster/secrets',
   'cluster/upgrade',
   'system/chaos',
-  'system/one-kubernetes',
 ]
 
 /** The tests of images, builds and names. They depend on the engine's version and on its image store. */
@@ -157,7 +155,7 @@ export const onEachEngine = [
 export const onEachNode = ['cluster/http2', 'cluster/kept-proxy']
 
 /** These files judge times on a whole cluster, so nothing runs beside them. They run last, and may take longer than others. */
-export const solitary = ['drill/drill']
+export const solitary = ['drill/drill', 'system/one-kubernetes']
 
 /** The later seeds of the two longest simulations. They alone would take half of the time of `npm test`, so they need `--all-seeds`. */
 export const moreSeeds = ['sim/raft-more-seeds', ...[2, 3, 4, 5].map((part) => `drill/simulated/seeds-${part}`)]

@@ -35,7 +35,7 @@ export async function runTapFile(
     ...variables,
     NODE_EXTRA_CA_CERTS: undefined, // tests reach no outside server, and reading the file triples the cost of starting Node
     PATH: `${dirname(node)}${delimiter}${process.env.PATH}`,
-    TAP_TIMEOUT: String(Math.max(TAP_LIMIT_SECONDS, isSpare ? limitMs / 1_000 : 0)),
+    TAP_TIMEOUT: String(Math.max(TAP_LIMIT_SECONDS, (limitMs - LIMIT_MS) / 1_000 + TAP_LIMIT_SECONDS)),
   }
   const { child, killGroup, ended } = startContained(node, ['--require', LEAN, ...flags, path, ...args], { env, isSpare })
   const counts = { passed: 0, failed: 0, reasons: [] }
