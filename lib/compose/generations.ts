@@ -35,6 +35,13 @@ export function asGeneration<Desired extends Named>(desired: Desired, name: stri
   return name === desired.name ? desired : { ...desired, name, labels: { ...desired.labels, [generationLabel]: desired.name } }
 }
 
+/** Maps generations to the name of their first. Two generations of one secret or config keep their own names. */
+export function firstNames(generations: readonly Named[]): ReadonlyMap<string, string> {
+  const firsts = generations.map(({ name, labels }) => labels[generationLabel] ?? name)
+  const isAlone = (first: string) => firsts.indexOf(first) === firsts.lastIndexOf(first)
+  return new Map(firsts.flatMap((first, at) => (isAlone(first) ? [[(generations[at] as Named).name, first] as const] : [])))
+}
+
 /** The names of the secrets or configs that a spec uses. */
 export function namesUsed({ task, routes }: ServiceSpec, kind: PayloadKind): readonly string[] {
   return (task[`${kind}s`] ?? []).map(nameIn).concat(kind === 'secret' ? secretsOfRoutes(routes) : [])

@@ -1,5 +1,6 @@
-/** Reads a stack for an export: with its configs, without the values of its secrets, and with what no spec holds. */
+/** Reads a stack for an export: with its configs, without the files of its secrets, and with what no spec holds. */
 
+import type { PayloadKind } from '../model/payload.js'
 import type { Field } from './fields.js'
 import { type LoadStackOptions, supplyOf } from './load.js'
 import { accepted, originFrom, parseFiles, readPayload } from './load-from.js'
@@ -11,12 +12,16 @@ import { serviceName } from './service.js'
 import { entryOf } from './source.js'
 import type { Source, SourceMap } from './source-tree.js'
 
+type Origin = { readonly file: string } | { readonly variable: string }
+
 export interface StackSurvey {
   readonly stack: StackOutline
   readonly paths: readonly StackPath[]
   readonly configs: ReadonlyMap<string, Uint8Array>
-  /** A secret whose value stands in the stack file is missing here. */
-  readonly secrets: ReadonlyMap<string, { readonly file: string } | { readonly variable: string }>
+  /** Data that stands in the stack file has no origin. */
+  readonly origins: Readonly<Record<PayloadKind, ReadonlyMap<string, Origin>>>
+  /** The values of the secrets that come from variables or stand in the stack file. */
+  readonly secretTexts: readonly string[]
   /** The entries of `expose`, by service. */
   readonly exposed: ReadonlyMap<string, readonly string[]>
   /** Finds the key and line of a path in a service's spec. */
@@ -47,11 +52,14 @@ export async function surveyStack(files: readonly string[], options: LoadStackOp
   const section = fieldAt(root, 'services')
   const services = new Map(entriesOf(section.source).map(({ key }) => [serviceName(stack.name, key), fieldAt(section, key)]))
   const origin = originFrom(parsed)
+  const originsOf = (payloads: readonly DesiredPayload[]) =>
+    new Map(payloads.flatMap((payload) => originOf(payload, root).map((each) => [payload.name, each] as const)))
   return {
     stack,
     paths: parsed.paths ?? [],
     configs,
-    secrets: new Map(parsed.secrets.flatMap((secret) => originOf(secret, root).map((each) => [secret.name, each] as const))),
+    origins: { secret: originsOf(parsed.secrets), config: originsOf(parsed.configs) },
+    secretTexts: parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? from.text : [])),
     exposed: new Map([...services].map(([name, { source }]) => [name, textsOf(entryOf(source, 'expose')?.value)])),
     placeOf(name, path) {
       const service = services.get(name) ?? section
@@ -64,10 +72,10 @@ export async function surveyStack(files: readonly string[], options: LoadStackOp
   }
 }
 
-function originOf({ from, at }: DesiredPayload, root: Field): ({ file: string } | { variable: string })[] {
+function originOf({ from, at }: DesiredPayload, root: Field): Origin[] {
   if (from.type === 'file') return [{ file: from.path }]
-  const key = /^secrets\.(.+)\.environment$/.exec(at.path)?.[1]
-  const source = key === undefined ? undefined : within(root, ['secrets', key, 'environment'])?.source
+  const [, section = '', key] = /^(secrets|configs)\.(.+)\.environment$/.exec(at.path) ?? []
+  const source = key === undefined ? undefined : within(root, [section, key, 'environment'])?.source
   return source?.kind === 'scalar' && /^[A-Za-z_]\w*$/.test(source.text) ? [{ variable: source.text }] : []
 }
 

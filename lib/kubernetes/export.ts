@@ -21,7 +21,8 @@ import { Services } from './services.js'
 import { Storage } from './storage.js'
 import { addWorkload } from './workload.js'
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if an image needs a registry, ERR_SKEIN_INVALID_STACK if no service has an image */
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if an image needs a registry, ERR_SKEIN_INVALID_STACK if no service has an image,
+ * or if a command holds a secret */
 export function exportStack(input: ExportInput): StackExport {
   const draft = new Draft(input)
   const apps = appsOf(draft)
@@ -37,14 +38,31 @@ export function exportStack(input: ExportInput): StackExport {
   }
   for (const app of apps) {
     for (const { path, why } of [...podGapsOf(app.resolved.task), ...specGapsOf(app.spec)]) draft.note(app, path, why)
+    refuseSecrets(draft, app)
     addPreDeploy(parts, app)
     const workload = addWorkload(parts, app, () => services.headlessName(app))
     services.add(app)
-    addIngress(draft, app, payloads)
+    addIngress(draft, app, apps, payloads)
     addAutoscaler(draft, app, workload)
     addBudget(draft, app)
   }
   return { stack: input.stack, manifests: draft.manifests, commands: draft.commands, notes: draft.notes }
+}
+
+/** A variable or a file can move to a Secret. A command or a label cannot, and would publish the value. */
+function refuseSecrets({ input }: Draft, { spec }: App): void {
+  const { command, container, health, ready } = spec.task
+  const texts = {
+    command: [...(command ?? []), ...(container?.entrypoint ?? [])],
+    'health check': [...(health?.command ?? []), ...(ready?.command ?? [])],
+    'pre-deploy command': spec.preDeploy?.command ?? [],
+    label: [...Object.values(spec.labels ?? {}), ...Object.values(container?.labels ?? {})],
+  }
+  // A whole word that equals a secret, such as a user name, may be a coincidence. The prefix leaves only long values to match.
+  const [place] = Object.entries(texts).find(([, words]) => words.some((word) => input.holdsSecret?.(`: ${word}`))) ?? []
+  if (place === undefined) return
+  const words = `a ${place} of ${spec.name} holds the value of a secret, which would stand in the manifests; pass it in a variable or a file`
+  throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: input.stack })
 }
 
 function appsOf(draft: Draft): readonly App[] {

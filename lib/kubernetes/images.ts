@@ -22,9 +22,12 @@ export function imagesOf(draft: Draft, apps: readonly App[]): ReadonlyMap<string
       const words = `${app.spec.name} runs ${image}, which no registry has; name one from which Kubernetes can pull, as with --registry ghcr.io/team`
       throw invalidOption('registry', words, undefined)
     }
-    const pushed = registry === undefined ? image : `${registry}/${repository.replace(/^library\//, '')}:${tag}`
+    const isThere = registry === undefined || image.startsWith(`${registry}/`)
+    const moved = (suffix: string) => `${registry}/${repository.replace(/^library\//, '')}${suffix}:${tag}`
+    let pushed = isThere ? image : moved('')
+    for (let count = 2; [...images.values()].includes(pushed); count++) pushed = moved(`-${count}`)
     images.set(image, pushed)
-    draft.commands.push(build ? buildCommand(build, pushed) : `docker tag ${shellWord(image)} ${shellWord(pushed)}`)
+    draft.commands.push(build ? buildCommand(draft, build, pushed) : `docker tag ${shellWord(image)} ${shellWord(pushed)}`)
     draft.commands.push(`docker push ${shellWord(pushed)}`)
     if (tag === 'latest')
       draft.note(
@@ -39,7 +42,7 @@ export function imagesOf(draft: Draft, apps: readonly App[]): ReadonlyMap<string
 }
 
 /** An argument that looks like a secret takes its value from the shell. */
-function buildCommand(build: ImageBuild, image: string): string {
+function buildCommand(draft: Draft, build: ImageBuild, image: string): string {
   const {
     service: _,
     context,
@@ -65,7 +68,10 @@ function buildCommand(build: ImageBuild, image: string): string {
     ...(network ? ['--network', network] : []),
     ...(noCache ? ['--no-cache'] : []),
     ...(pull ? ['--pull'] : []),
-    ...Object.entries(args).flatMap(([name, value]) => ['--build-arg', looksSecret(name) ? name : `${name}=${value}`]),
+    ...Object.entries(args).flatMap(([name, value]) => [
+      '--build-arg',
+      looksSecret(name) || draft.input.holdsSecret?.(value) ? name : `${name}=${value}`,
+    ]),
     ...Object.entries(labels).flatMap(([name, value]) => ['--label', `${name}=${value}`]),
     context,
   ]

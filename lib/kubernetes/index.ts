@@ -5,5 +5,5 @@
  * @module
  */
 export { exportStack } from './export.js'
-export type { ExportInput, ExportNote, LocalFile, LocalPath, SecretOrigin } from './input.js'
+export type { ExportInput, ExportNote, LocalFile, LocalPath, PayloadOrigin } from './input.js'
 export { printManifests } from './print.js'

@@ -7,13 +7,15 @@ import { isGuarded } from '../model/route-options.js'
 import type { App, Draft } from './draft.js'
 import type { Payloads } from './payloads.js'
 
-export function addIngress(draft: Draft, app: App, payloads: Payloads): void {
+export function addIngress(draft: Draft, app: App, apps: readonly App[], payloads: Payloads): void {
   const { routes = [], ports = [] } = app.resolved
+  // A service with the same image answers the same paths.
+  const alike = apps.flatMap(({ resolved }) => (resolved.task.image === app.resolved.task.image && resolved.routes) || [])
   const rules = new Map<string, object[]>()
   const certificates = new Map<string, Set<string>>()
   for (const [index, route] of routes.entries()) {
     const { host, path, portIndex, tls } = route
-    const obstacle = obstacleOf(route, routes)
+    const obstacle = obstacleOf(route, alike)
     if (obstacle !== undefined) {
       draft.note(app, `routes[${index}]`, `${host}${path} is left out, because ${obstacle}`)
       continue

@@ -2,6 +2,7 @@
 
 import type { Gap } from '../drivers/kubernetes/pod-fates.js'
 import type { Texts } from '../drivers/kubernetes/pod-types.js'
+import type { PayloadKind } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
 
 export interface ExportInput {
@@ -9,8 +10,10 @@ export interface ExportInput {
   readonly services: readonly ServiceSpec[]
   /** The data of configs by name. A config that is missing here is external. */
   readonly configs: ReadonlyMap<string, Uint8Array>
-  /** Where the user has the values of secrets, by name. The export never gets a value. */
-  readonly secrets?: ReadonlyMap<string, SecretOrigin>
+  /** Where the user has the data of secrets and configs, by name. */
+  readonly origins?: Readonly<Record<PayloadKind, ReadonlyMap<string, PayloadOrigin>>>
+  /** True if a text or a file repeats the value of a secret. The export never gets the values themselves. */
+  readonly holdsSecret?: (data: string | Uint8Array) => boolean
   /** The sources of bind mounts that belong to the stack's directory, by absolute path. */
   readonly paths?: ReadonlyMap<string, LocalPath>
   /** The entries of `expose`, by service. */
@@ -21,7 +24,7 @@ export interface ExportInput {
   readonly registry?: string | undefined
 }
 
-export type SecretOrigin = { readonly file: string } | { readonly variable: string }
+export type PayloadOrigin = { readonly file: string } | { readonly variable: string }
 
 export interface LocalPath {
   /** The path as the user would type it. */

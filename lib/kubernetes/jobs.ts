@@ -1,10 +1,11 @@
 /** Jobs, scheduled jobs and pre-deploy commands. */
 
 import { plainName, seconds } from '../drivers/kubernetes/pod-names.js'
+import type { Texts } from '../drivers/kubernetes/pod-types.js'
 import { oneOffSpec } from '../model/one-off.js'
 import { resolveServiceSpec } from '../model/resolve-service.js'
 import { specFields } from '../model/spec-fields.js'
-import type { App, Kind } from './draft.js'
+import type { App, Draft, Kind } from './draft.js'
 import { annotationsFrom } from './labels.js'
 import { digestOf } from './payloads.js'
 import { type Parts, podTemplateOf } from './pod-template.js'
@@ -26,20 +27,33 @@ export function addJob(parts: Parts, app: App): { kind: Kind; name: string } {
   const isEarly = schedule === undefined && (app.spec.dependsOn ?? []).length > 0 && retries < patientRetries
   if (isEarly) draft.note(app, 'dependsOn', `the Job may start before its dependencies, so it is retried ${patientRetries} times`)
   const unlessOne = (count: number) => (mode.isGlobal || count === 1 ? undefined : count)
+  const isIndexed = !mode.isGlobal && mode.replicas > 1
+  if (isIndexed)
+    draft.note(app, 'mode', 'a pod finds its number in JOB_COMPLETION_INDEX, which counts from 0, and not in SKEIN_SLOT')
   const spec = {
     completions: unlessOne(mode.replicas),
+    completionMode: isIndexed ? 'Indexed' : undefined,
     parallelism: unlessOne(mode.job?.parallel ?? mode.replicas),
     backoffLimit: isEarly ? patientRetries : retries,
     activeDeadlineSeconds: deadlineMs && seconds(deadlineMs),
     template: podTemplateOf(parts, app, 'Never').template,
   }
-  const kind = schedule === undefined ? 'Job' : 'CronJob'
-  const name = draft.take(kind, app.name, schedule && cronJobNameCharsMax)
-  const head = { name, of: app.name, annotations: annotationsFrom(draft, app, app.spec.labels, 'labels') }
-  if (schedule === undefined)
-    draft.add(kind, { ...head, comment: 'A Job cannot be changed. Delete it before you apply a new version.' }, { spec })
-  else draft.add(kind, head, { spec: { ...scheduleOf(draft, app, schedule), jobTemplate: { spec } } })
-  return { kind, name }
+  const annotations = annotationsFrom(draft, app, app.spec.labels, 'labels')
+  if (schedule === undefined) return { kind: 'Job', name: addVersioned(draft, app, spec, annotations) }
+  const name = draft.take('CronJob', app.name, cronJobNameCharsMax)
+  draft.add(
+    'CronJob',
+    { name, of: app.name, annotations },
+    { spec: { ...scheduleOf(draft, app, schedule), jobTemplate: { spec } } },
+  )
+  return { kind: 'CronJob', name }
+}
+
+function addVersioned(draft: Draft, app: App, spec: object, annotations?: Texts): string {
+  const name = draft.take('Job', `${plainName(app.name, 54)}-${digestOf(spec).slice(0, 8)}`)
+  const comment = 'A Job cannot be changed, so its name ends with a digest. Each new version of the pod runs as a new Job.'
+  draft.add('Job', { name, of: app.name, annotations, comment }, { spec })
+  return name
 }
 
 export function addPreDeploy(parts: Parts, owner: App): void {
@@ -55,9 +69,7 @@ export function addPreDeploy(parts: Parts, owner: App): void {
     ttlSecondsAfterFinished: daySeconds,
     template: podTemplateOf(parts, app, 'Never', owner).template,
   }
-  const name = draft.take('Job', `${app.name}-${digestOf(spec).slice(0, 8)}`)
-  const comment = 'A Job cannot be changed, so its name ends with a digest. Each new version of the pod runs as a new Job.'
-  draft.add('Job', { name, of: app.name, comment }, { spec })
+  const name = addVersioned(draft, app, spec)
   const wait = `kubectl wait --for=condition=complete job/${name}`
   draft.note(owner, 'preDeploy', `the pods do not wait for this Job, and it is retried if it fails; to await it, run ${wait}`)
 }

@@ -9,8 +9,8 @@ import type { PayloadKind } from '../model/payload.js'
 import { type App, type Draft, shellWord } from './draft.js'
 import type { LocalFile } from './input.js'
 
-/** `kubectl apply` copies an object into an annotation, which holds 256 KiB. Base64 and escapes need the rest. */
-const appliedBytesMax = 150_000
+/** `kubectl apply` copies an object into an annotation, which holds 256 KiB. The object's metadata needs the rest. */
+const appliedBytesMax = 255 * 1024
 
 /** The source of a pod's volume, and the key if the mount is a single file. */
 export interface FilesSource {
@@ -26,17 +26,15 @@ export class Payloads {
   readonly #certificates = new Map<string, string>()
   /** By the name of the ConfigMap. */
   readonly #digests = new Map<string, string>()
-  readonly #secretFiles: ReadonlySet<string>
+  readonly #variables = new Map<string, string>()
 
   constructor(draft: Draft) {
     this.#draft = draft
-    const origins = [...(draft.input.secrets?.values() ?? [])]
-    this.#secretFiles = new Set(origins.flatMap((origin) => ('file' in origin ? posix.normalize(origin.file) : [])))
   }
 
   placeOf(app: App, kind: PayloadKind, name: string, target: string): PayloadPlace {
     const place =
-      this.#places.get(`${kind} ${name}`) ?? (kind === 'secret' ? this.#secret(name) : this.#config(app, name, target))
+      this.#places.get(`${kind} ${name}`) ?? (kind === 'secret' ? this.#secret(kind, name) : this.#config(app, name, target))
     this.#places.set(`${kind} ${name}`, place)
     return place
   }
@@ -48,11 +46,25 @@ export class Payloads {
     if (known !== undefined) return known
     const name = draft.take('Secret', `${draft.short(secret)}-tls`)
     this.#certificates.set(`${secret} ${keySecret}`, name)
-    draft.commands.push(`kubectl create secret tls ${name} --cert=${this.#fileOf(secret)} --key=${this.#fileOf(keySecret)}`)
+    const [cert, key] = [secret, keySecret].map((each) => shellWord(this.#fileOf('secret', each)))
+    draft.commands.push(`kubectl create secret tls ${name} --cert=${cert} --key=${key}`)
     return name
   }
 
-  /** Files of the stack's directory. They become a Secret if one is a private key, an env file or the file of a secret. */
+  /** The name of a Secret that holds these variables. A service and its pre-deploy command share one if they can. */
+  variables(app: App, names: readonly string[]): string {
+    const id = JSON.stringify([app.spec.name, names])
+    const known = this.#variables.get(id)
+    if (known !== undefined) return known
+    const name = this.#draft.take('Secret', `${this.#draft.short(app.spec.name)}-env`)
+    this.#variables.set(id, name)
+    this.#draft.commands.push(
+      `kubectl create secret generic ${name} ${names.map((each) => fromVariable(keyOf(each), each)).join(' ')}`,
+    )
+    return name
+  }
+
+  /** Files of the stack's directory. They become a Secret if one is an env file, or holds a private key or a secret. */
   folder(app: App, at: string, shown: string, files: readonly LocalFile[]): FilesSource {
     const known = this.#folders.get(shown)
     if (known !== undefined) return known
@@ -63,14 +75,13 @@ export class Payloads {
       keys.add(key)
       return { ...file, key }
     })
-    const isSecret = files.some(({ data, path }) => {
-      const file = posix.join(shown, path)
-      return isPrivateKey(data) || this.#secretFiles.has(file) || /(?:^|\/)\.env\b|\.env$/.test(file)
-    })
+    const isSecret = files.some(
+      ({ data, path }) => this.#isSecret(data) || /(?:^|\/)\.env\b|\.env$/.test(posix.join(shown, path)),
+    )
     const name = this.#draft.take(isSecret ? 'Secret' : 'ConfigMap', `${app.name}-${posix.basename(shown)}`)
     if (isSecret) {
-      const sources = keyed.map(({ key, path }) => shellWord(`--from-file=${key}=${posix.join(shown, path)}`))
-      this.#draft.commands.push(`kubectl create secret generic ${name} ${sources.join(' ')}`)
+      const sources = fromFiles(keyed.map(({ key, path }) => ({ key, file: posix.join(shown, path) })))
+      this.#draft.commands.push(`kubectl create secret generic ${name} ${sources}`)
     } else this.#addMap(app, at, name, keyed)
     const isFile = files[0]?.path === ''
     const settings = {
@@ -83,35 +94,56 @@ export class Payloads {
     return folder
   }
 
+  /** A path that was sent to a running stack. The export lacks its files, so the user creates the ConfigMap. */
+  sent(app: App, at: string, path: string, isFile: boolean): FilesSource {
+    const draft = this.#draft
+    const name = this.#folders.get(path)?.name ?? draft.take('ConfigMap', `${app.name}-${posix.basename(path)}`)
+    const key = isFile ? keyOf(posix.basename(path)) : undefined
+    const files = key === undefined ? `--from-file=${shellWord(path)}` : fromFiles([{ key, file: path }])
+    if (!this.#folders.has(path)) draft.commands.push(`kubectl create configmap ${name} ${files}`)
+    draft.note(
+      app,
+      at,
+      `${path} is mounted read-only, from ${name}${isFile ? '' : ', which holds no subfolder and at most 1 MB'}`,
+    )
+    const folder = { name, source: { configMap: { name } }, key }
+    this.#folders.set(path, folder)
+    return folder
+  }
+
   /** Changes with the data of these ConfigMaps. A file that is mounted by `subPath` changes only with its pod. */
   checksum(names: readonly string[]): string | undefined {
     const digests = names.flatMap((name) => this.#digests.get(name) ?? [])
     return digests.length === 0 ? undefined : digestOf(digests)
   }
 
-  #secret(given: string): PayloadPlace {
+  #isSecret(data: Uint8Array): boolean {
+    return Buffer.from(data).includes('PRIVATE KEY-----') || this.#draft.input.holdsSecret?.(data) === true
+  }
+
+  #secret(kind: PayloadKind, given: string): PayloadPlace {
     const draft = this.#draft
     const [name, key] = [draft.take('Secret', draft.short(given)), keyOf(draft.short(given))]
-    const origin = draft.input.secrets?.get(given)
+    const origin = draft.input.origins?.[kind].get(given)
     const source =
       origin !== undefined && 'variable' in origin
-        ? `--from-literal=${key}="$${origin.variable}"`
-        : `--from-file=${key}=${this.#fileOf(given)}`
+        ? fromVariable(key, origin.variable)
+        : fromFiles([{ key, file: this.#fileOf(kind, given) }])
     draft.commands.push(`kubectl create secret generic ${name} ${source}`)
     return { kind: 'Secret', name, key }
   }
 
-  #fileOf(secret: string): string {
-    const origin = this.#draft.input.secrets?.get(secret)
-    return origin !== undefined && 'file' in origin ? shellWord(origin.file) : `path/to/${this.#draft.short(secret)}`
+  #fileOf(kind: PayloadKind, name: string): string {
+    const origin = this.#draft.input.origins?.[kind].get(name)
+    return origin !== undefined && 'file' in origin ? origin.file : `path/to/${this.#draft.short(name)}`
   }
 
   #config(app: App, given: string, target: string): PayloadPlace {
     const draft = this.#draft
     const data = draft.input.configs.get(given)
-    if (data !== undefined && isPrivateKey(data)) {
-      draft.note(app, 'task.configs', `${given} holds a private key, so it becomes a Secret that you create`)
-      return this.#secret(given)
+    if (data !== undefined && this.#isSecret(data)) {
+      draft.note(app, 'task.configs', `${given} holds a private key or a secret, so it becomes a Secret that you create`)
+      return this.#secret('config', given)
     }
     const [name, key] = [draft.take('ConfigMap', draft.short(given)), keyOf(posix.basename(target))]
     if (data === undefined) draft.commands.push(`kubectl create configmap ${name} --from-file=${key}=path/to/${given}`)
@@ -127,7 +159,8 @@ export class Payloads {
     const body = { data: encoded('utf8'), binaryData: encoded('base64') }
     this.#draft.add('ConfigMap', { name }, body)
     this.#digests.set(name, digestOf(body))
-    if (files.reduce((sum, { data }) => sum + data.length, 0) > appliedBytesMax)
+    // Go's JSON writes each of these characters as an escape of six bytes.
+    if (Buffer.byteLength(JSON.stringify(body).replace(/[<>&\u2028\u2029]/g, '\\u0000')) > appliedBytesMax)
       this.#draft.note(app, at, `the ConfigMap ${name} is large, and needs kubectl apply --server-side`)
   }
 }
@@ -136,10 +169,22 @@ export function digestOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 16)
 }
 
-function keyOf(name: string): string {
+export function keyOf(name: string): string {
   return name.replace(/[^-\w.]|^\.(?=\.|$)/g, '_').slice(-200)
 }
 
-function isPrivateKey(data: Uint8Array): boolean {
-  return Buffer.from(data).includes('PRIVATE KEY-----')
+/** The shell refuses an unset variable. A value that stands only in `.env` would otherwise make an empty Secret. */
+function fromVariable(key: string, variable: string): string {
+  return `--from-literal=${key}="\${${variable.replace(/\W|^\d/g, '_')}:?}"`
+}
+
+/** kubectl reads `--from-file` as a line of CSV, and refuses `=` in a path. The shell opens such a file for it. */
+function fromFiles(files: readonly { readonly key: string; readonly file: string }[]): string {
+  let descriptor = 2
+  const words = files.map(({ key, file }) =>
+    /[,="\r\n]/.test(file)
+      ? `--from-file=${key}=/dev/fd/${++descriptor} ${descriptor}<${shellWord(file)}`
+      : `--from-file=${key}=${shellWord(file)}`,
+  )
+  return words.join(' ')
 }

@@ -4,6 +4,7 @@ import type { ResolvedSchedule } from '../model/mode.js'
 import type { App, Draft } from './draft.js'
 
 const named = /^@(?:yearly|annually|monthly|weekly|daily|midnight|hourly)$/
+const wellSpelled = /^[A-Z][a-z]+(?:[/_][A-Z][a-z]+)+$/
 const value = '(?:\\d+|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC|SUN|MON|TUE|WED|THU|FRI|SAT)'
 const itemForm = new RegExp(`^(?:\\*|${value}(?:-${value})?)(?:/\\d+)?$`)
 
@@ -15,11 +16,11 @@ export function scheduleOf(draft: Draft, app: App, { cron, timezone, overlap, su
   if (schedule === undefined)
     draft.note(app, at, `a CronJob cannot express "${cron}", so it is suspended; write another schedule`)
   else if (Number(second) !== 0) draft.note(app, at, 'a CronJob has no seconds, and runs at most once a minute')
-  // Kubernetes knows a zone only in its exact spelling.
+  // Kubernetes knows a zone only in its exact spelling. Intl may answer with an older name, such as Asia/Calcutta.
   const { timeZone } = new Intl.DateTimeFormat('en-US', { timeZone: timezone }).resolvedOptions()
   return {
     schedule: schedule ?? '@yearly',
-    timeZone: timeZone.toLowerCase() === timezone.toLowerCase() ? timeZone : timezone,
+    timeZone: timeZone.toLowerCase() !== timezone.toLowerCase() && wellSpelled.test(timezone) ? timezone : timeZone,
     concurrencyPolicy: overlap === 'replace' ? 'Replace' : 'Forbid',
     suspend: suspended || schedule === undefined || undefined,
   }

@@ -7,6 +7,7 @@ import { plainName, unlessEmpty } from '../drivers/kubernetes/pod-names.js'
 import { resolveDependency } from '../model/order.js'
 import type { Protocol, ResolvedPort } from '../model/port.js'
 import type { App, Draft } from './draft.js'
+import { type Mention, mentionsIn } from './mentions.js'
 
 interface ServicePort {
   readonly port: number
@@ -17,15 +18,12 @@ interface ServicePort {
 
 /** A longer range in `expose` leaves the Service headless. */
 const rangeMax = 100
-/** A smaller number is more likely a tag, as in `redis:7`. */
-const mentionedPortMin = 25
 const headlessWords =
-  'Headless, so that every port of the pods can be reached. With `expose` in the stack file it gets a cluster address.'
+  'Headless, so that every port of the pods can be reached. For a cluster address, add `expose` to the stack file, and delete this Service before you apply again.'
 
 export class Services {
   readonly #draft: Draft
-  /** The ports in addresses such as `app:3000` in the stack's variables, commands and files, by host. */
-  readonly #mentioned = new Map<string, Set<number>>()
+  readonly #mentioned: ReadonlyMap<string, Mention>
   readonly #awaited: ReadonlySet<string>
   readonly #aliases = new Map<App, readonly string[]>()
   readonly #headless = new Map<App, string>()
@@ -33,21 +31,7 @@ export class Services {
   constructor(draft: Draft, apps: readonly App[]) {
     this.#draft = draft
     this.#awaited = new Set(apps.flatMap(({ spec }) => spec.dependsOn?.map((each) => resolveDependency(each).service) ?? []))
-    const files = [
-      ...draft.input.configs.values(),
-      ...[...(draft.input.paths?.values() ?? [])].flatMap((path) => path.files?.map(({ data }) => data) ?? []),
-    ]
-    const texts = apps.flatMap(({ spec: { task } }) => [
-      ...Object.values(task.env ?? {}),
-      ...(task.command ?? []),
-      ...(task.container?.entrypoint ?? []),
-    ])
-    for (const text of [...texts, ...files.map((data) => Buffer.from(data).toString('latin1'))]) {
-      for (const [, host = '', port] of text.matchAll(/(?<![-\w.])([-\w.]{1,253})(?::(\d{1,5})(?![-\w.@]))?/g)) {
-        const ports = this.#mentioned.get(host) ?? new Set()
-        this.#mentioned.set(host, isPort(Number(port)) && Number(port) >= mentionedPortMin ? ports.add(Number(port)) : ports)
-      }
-    }
+    this.#mentioned = mentionsIn(draft, apps)
     for (const app of apps) this.#aliases.set(app, app.resolved.mode.job ? [] : this.#takeAliases(app))
   }
 
@@ -69,7 +53,9 @@ export class Services {
     const isHeadless = this.#isHeadless(app)
     const body = { clusterIP: isHeadless ? 'None' : undefined }
     this.#addOne(app, app.name, body, inner, isHeadless ? headlessWords : undefined)
-    if (!isHeadless && !draft.input.exposed?.get(app.spec.name)?.length) {
+    const isGuessed =
+      !draft.input.exposed?.get(app.spec.name)?.length || this.#mentionsOf(app).some((each) => each.hasUnknownPort)
+    if (!isHeadless && isGuessed) {
       const numbers = [...new Set(inner.map(({ port }) => port))].join(', ')
       draft.note(app, '', `the name ${app.name} reaches only port ${numbers}; list any other port under \`expose\``)
     }
@@ -140,15 +126,22 @@ export class Services {
   /** A routed service on which nothing depends has the proxy as its client. */
   #isHeadless(app: App): boolean {
     if (this.#innerPorts(app).length > 0) return false
-    return app.resolved.routes === undefined || this.#awaited.has(app.spec.name) || this.#mentioned.has(app.name)
+    return app.resolved.routes === undefined || this.#awaited.has(app.spec.name) || this.#mentionsOf(app).length > 0
   }
 
   #innerPorts(app: App): readonly ServicePort[] {
     const exposed = (this.#draft.input.exposed?.get(app.spec.name) ?? []).map(exposedPorts)
     if (exposed.some((ports) => ports.length === 0)) return []
+    const mentions = this.#mentionsOf(app)
+    if (exposed.length === 0 && mentions.some(({ hasUnknownPort }) => hasUnknownPort)) return []
+    const stated = [...exposed.flat(), ...mentions.flatMap(({ ports }) => ports)]
+    const implied = mentions.flatMap((mention) => [...mention.implied].map((port) => ({ port, protocol: 'tcp' as const })))
+    return stated.length === 0 ? [] : [...stated, ...implied]
+  }
+
+  #mentionsOf(app: App): readonly Mention[] {
     const hosts = [this.#draft.short(app.spec.name), app.spec.name, ...aliasesOf(app)]
-    const mentioned = hosts.flatMap((host) => [...(this.#mentioned.get(host) ?? [])])
-    return [...exposed.flat(), ...mentioned.map((port) => ({ port, protocol: 'tcp' as const }))]
+    return hosts.flatMap((host) => this.#mentioned.get(host.toLowerCase()) ?? [])
   }
 
   /** Gives each further name a Service, and reports the names that are lost. */
@@ -156,7 +149,7 @@ export class Services {
     const draft = this.#draft
     const own = draft.short(app.spec.name)
     const lost = [app.spec.name, `tasks.${own}`, `tasks.${app.spec.name}`].filter(
-      (name) => name !== own && this.#mentioned.has(name),
+      (name) => name !== own && this.#mentioned.has(name.toLowerCase()),
     )
     const taken: string[] = []
     for (const alias of new Set([own, ...aliasesOf(app)].map((name) => name.toLowerCase()))) {

@@ -3,7 +3,7 @@
 import { posix } from 'node:path'
 import { bytesQuantity, plainName } from '../drivers/kubernetes/pod-names.js'
 import type { Volume, VolumeMount } from '../drivers/kubernetes/pod-types.js'
-import type { BindMount, Mount } from '../model/mount.js'
+import type { BindMount, FilesMount, Mount } from '../model/mount.js'
 import { hasTemplate, replaceTemplates } from '../model/task-templates.js'
 import type { App, Draft } from './draft.js'
 import { annotationsFrom } from './labels.js'
@@ -44,7 +44,7 @@ export class Storage {
     this.#payloads = payloads
     const uses = apps.flatMap((app) => (app.resolved.task.mounts ?? []).map((mount) => ({ app, mount })))
     for (const { mount } of uses) {
-      const isFolder = mount.type === 'files' || (this.#isLocal(mount) && this.#filesOf(mount)?.[0]?.path !== '')
+      const isFolder = (mount.type === 'files' || this.#isLocal(mount)) && !this.#isFile(mount)
       if (isFolder && !mount.readOnly) this.#written.add(mount.source)
     }
     for (const { app, mount } of uses) {
@@ -100,6 +100,10 @@ export class Storage {
     }
     const store = this.#stores.get(this.#storeOf(mount) ?? '')
     if (store !== undefined) return this.#claimed(app, mount, store, at)
+    if (mount.type === 'files') {
+      const { name, source, key } = this.#payloads.sent(app, at, mount.source, this.#isFile(mount))
+      return { wanted: name, source, subPath: key, readOnly: true }
+    }
     if (mount.type !== 'bind') return { wanted: mount.target, source: { emptyDir: {} } }
     const { shown, files } = this.#draft.input.paths?.get(mount.source) ?? {}
     if (shown === undefined || files === undefined) return this.#onNode(app, mount, at)
@@ -140,6 +144,8 @@ export class Storage {
     if (app.resolved.mode.isGlobal && !store.isShared) {
       const path = posix.join('/var/lib', plainName(draft.input.stack), wanted, subPath)
       draft.note(app, at, `the pods of a DaemonSet cannot each have a claim, so they use ${path} on each node; it starts empty`)
+      const others = [...store.users].flatMap(({ name, resolved }) => (resolved.mode.isGlobal ? [] : name)).join(', ')
+      if (others !== '') draft.note(app, at, `the data is no longer shared with ${others}; x-skein-shared gives all one claim`)
       return { wanted, source: { hostPath: { path, type: 'DirectoryOrCreate' } } }
     }
     const annotations = isVolume ? annotationsFrom(draft, app, mount.labels, at) : undefined
@@ -170,11 +176,18 @@ export class Storage {
     if (mount.type === 'volume') return mount.source
     if (mount.type === 'bind' && !this.#isLocal(mount)) return undefined
     // A file must not become a folder of an empty claim.
-    if (this.#filesOf(mount)?.[0]?.path === '') return undefined
+    if (this.#isFile(mount)) return undefined
     let outermost: string | undefined
     for (let path = mount.source; path !== posix.dirname(path); path = posix.dirname(path))
       if (this.#written.has(path)) outermost = path
-    return outermost ?? (this.#filesOf(mount) === undefined ? mount.source : undefined)
+    const hasFiles = mount.type === 'files' ? mount.digest !== undefined : this.#filesOf(mount) !== undefined
+    return outermost ?? (hasFiles ? undefined : mount.source)
+  }
+
+  /** The spec of a sent path does not say whether it is a file, so its name decides. */
+  #isFile(mount: BindMount | FilesMount): boolean {
+    if (mount.type === 'bind') return this.#filesOf(mount)?.[0]?.path === ''
+    return mount.digest !== undefined && /(?:\.(?!d$)[a-z]\w*|[a-z]file)$/i.test(mount.source)
   }
 
   #isLocal(mount: Mount): mount is BindMount {

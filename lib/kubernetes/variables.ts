@@ -4,6 +4,7 @@ import type { EnvVar } from '../drivers/kubernetes/pod-types.js'
 import { fillTemplates, hasTemplate } from '../model/task-templates.js'
 import type { App, Draft } from './draft.js'
 import { looksSecret } from './images.js'
+import { keyOf, type Payloads } from './payloads.js'
 
 const fields = {
   NODE_NAME: 'spec.nodeName',
@@ -17,7 +18,7 @@ export function usesSlot({ resolved }: App): boolean {
   return Object.values(resolved.task.env).some((value) => fillTemplates(value, { 'Task.Slot': '' }) !== value)
 }
 
-export function variablesOf(draft: Draft, app: App, given: readonly EnvVar[] = []): readonly EnvVar[] {
+export function variablesOf(draft: Draft, payloads: Payloads, app: App, given: readonly EnvVar[] = []): readonly EnvVar[] {
   const facts = {
     'Service.ID': app.spec.name,
     'Service.Name': app.spec.name,
@@ -28,10 +29,21 @@ export function variablesOf(draft: Draft, app: App, given: readonly EnvVar[] = [
     'Task.Name': '$(SKEIN_POD_NAME)',
     ...(!app.isJob && { 'Task.Slot': '$(SKEIN_POD_INDEX)' }),
   }
-  const filled = given.map(({ name, value = '' }) => ({
+  const { env } = app.resolved.task
+  const isHidden = (name: string) => [env[name] ?? '', `${name}=${env[name]}`].some((text) => draft.input.holdsSecret?.(text))
+  const hidden = given.map(({ name }) => name).filter(isHidden)
+  if (hidden.length > 0)
+    draft.note(app, 'task.env', `${hidden.join(', ')}: the values hold a secret, so they come from a Secret that you create`)
+  const references = hidden.map((name) => ({
     name,
-    value: name === 'SKEIN_PAYLOAD' ? value : fillTemplates(value, facts),
+    valueFrom: { secretKeyRef: { name: payloads.variables(app, hidden), key: keyOf(name) } },
   }))
+  const filled = given
+    .filter(({ name }) => !hidden.includes(name))
+    .map(({ name, value = '' }) => ({
+      name,
+      value: name === 'SKEIN_PAYLOAD' ? value : fillTemplates(value, facts),
+    }))
   for (const { name, value } of filled)
     if (name !== 'SKEIN_PAYLOAD' && hasTemplate(value))
       draft.note(app, `task.env.${name}`, 'Kubernetes has no value for this template')
@@ -44,5 +56,5 @@ export function variablesOf(draft: Draft, app: App, given: readonly EnvVar[] = [
   const sources = Object.entries(fields)
     .filter(([name]) => filled.some(({ value }) => value.includes(`$(SKEIN_${name})`)))
     .map(([name, fieldPath]) => ({ name: `SKEIN_${name}`, valueFrom: { fieldRef: { fieldPath } } }))
-  return [...sources, ...filled]
+  return [...sources, ...filled, ...references]
 }

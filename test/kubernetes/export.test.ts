@@ -141,12 +141,12 @@ t.test('schedules', async (t) => {
 })
 
 t.test('an awaited service becomes a Job that outlasts the start of its database', async (t) => {
-  const { get } = await exportOf(t, {
+  const { objects } = await exportOf(t, {
     db: { image: 'db:1' },
     migrate: { image: 'a:1', restart: 'no', depends_on: ['db'] },
     web: { image: 'a:1', depends_on: { migrate: { condition: 'service_completed_successfully' } } },
   })
-  t.equal(get('Job/migrate').spec.backoffLimit, 6)
+  t.equal(objects.find(({ kind }) => kind === 'Job').spec.backoffLimit, 6)
 })
 
 t.test("a mounted folder with a secret's file stays out of the manifests", async (t) => {

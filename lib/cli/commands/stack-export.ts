@@ -1,11 +1,12 @@
 /** `skein stack export --kubernetes`. The manifests go to stdout, and the notes and commands to stderr. */
 import { relative } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
-import { namesUsed } from '../../compose/generations.js'
+import { firstNames, namesUsed, withGenerations } from '../../compose/generations.js'
 import type { StackNetwork } from '../../compose/networks.js'
-import type { ExportInput, ExportNote, LocalPath, SecretOrigin } from '../../kubernetes/index.js'
+import type { ExportInput, ExportNote, LocalPath, PayloadOrigin } from '../../kubernetes/index.js'
 import { hiddenValue } from '../../model/hidden.js'
 import { isOneOff } from '../../model/one-off.js'
+import type { PayloadKind } from '../../model/payload.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { readLocalFiles } from '../local-files.js'
 import type { Session } from '../session.js'
@@ -15,6 +16,9 @@ import { servicesOf } from './stack-services.js'
 interface ExportFlags extends FileFlags {
   readonly registry?: string
 }
+
+/** A shorter secret, such as `postgres`, occurs in texts by chance. It matches only a whole value or file. */
+const soughtBytesMin = 12
 
 interface Source {
   readonly input: ExportInput
@@ -44,8 +48,10 @@ async function fromFiles(session: Session, name: string | undefined, flags: File
   const shown = (path: string): string => `./${relative(session.world.cwd, path)}`.replace(/^\.\/(?=\.\.)|\/$/, '')
   const sent = new Set(survey.paths.flatMap(({ path, target, send }) => (target === undefined || send === false ? [] : path)))
   const paths = new Map<string, LocalPath>([...sent].map((path) => [path, { shown: shown(path), files: readLocalFiles(path) }]))
-  const secrets = new Map<string, SecretOrigin>(
-    [...survey.secrets].map(([secret, origin]) => [secret, 'file' in origin ? { file: shown(origin.file) } : origin]),
+  const typed = (origins: ReadonlyMap<string, PayloadOrigin>) =>
+    new Map([...origins].map(([payload, origin]) => [payload, 'file' in origin ? { file: shown(origin.file) } : origin]))
+  const secretFiles = [...survey.origins.secret.values()].flatMap(
+    (origin) => ('file' in origin && readLocalFiles(origin.file)) || [],
   )
   const builds = stack.builds.map(({ hasImage: _hasImage, files: _files, ...build }) => ({
     ...build,
@@ -56,7 +62,8 @@ async function fromFiles(session: Session, name: string | undefined, flags: File
       stack: stack.name,
       services: stack.services,
       configs,
-      secrets,
+      origins: { secret: typed(survey.origins.secret), config: typed(survey.origins.config) },
+      holdsSecret: finderOf([...survey.secretTexts, ...secretFiles.map(({ data }) => data)]),
       paths,
       exposed,
       builds,
@@ -70,20 +77,37 @@ async function fromFiles(session: Session, name: string | undefined, flags: File
   }
 }
 
+function finderOf(secrets: readonly (string | Uint8Array)[]): (data: string | Uint8Array) => boolean {
+  const textOf = (data: string | Uint8Array) => Buffer.from(data).toString('latin1').trim()
+  const values = secrets.map(textOf).filter((value) => value !== '')
+  // A secret may be an env file, which the stack also reads with `env_file`.
+  const wholes = new Set([...values, ...values.flatMap((value) => value.match(/^\w+=.+/gm) ?? [])])
+  return (data) => {
+    const text = textOf(data)
+    return wholes.has(text) || values.some((value) => value.length >= soughtBytesMin && text.includes(value))
+  }
+}
+
 function internalOf(networks: readonly Pick<StackNetwork, 'name' | 'engine'>[]): readonly string[] {
   return networks.flatMap(({ name, engine }) => (engine?.internal ? name : []))
 }
 
 async function fromCluster(session: Session, stack: string): Promise<Source> {
   const cluster = await session.cluster()
-  const services = (await servicesOf(session, cluster, stack)).items.map(({ spec }) => spec).filter((spec) => !isOneOff(spec))
-  if (services.some(({ task, preDeploy }) => Object.values({ ...task.env, ...preDeploy?.env }).includes(hiddenValue))) {
+  const running = (await servicesOf(session, cluster, stack)).items.map(({ spec }) => spec).filter((spec) => !isOneOff(spec))
+  if (running.some(({ task, preDeploy }) => Object.values({ ...task.env, ...preDeploy?.env }).includes(hiddenValue))) {
     const words = "this key may not read the values of variables; export with a deployer's key, or from the stack file with -c"
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'compose-file' })
   }
-  const configs = new Map<string, Uint8Array>()
-  for (const config of new Set(services.flatMap((spec) => namesUsed(spec, 'config'))))
-    configs.set(config, (await cluster.configs.get(config, session.call)).data)
+  const used = (kind: PayloadKind) => new Set(running.flatMap((spec) => namesUsed(spec, kind)))
+  const stored = []
+  for (const config of used('config')) stored.push(await cluster.configs.get(config, session.call))
+  const usedSecrets = used('secret')
+  const secrets = (await cluster.secrets.list({}, session.call)).items.filter(({ name }) => usedSecrets.has(name))
+  // The stack file knows `NAME-2` as `NAME`.
+  const [configNames, secretNames] = [firstNames(stored), firstNames(secrets)]
+  const services = running.map((spec) => withGenerations(withGenerations(spec, 'config', configNames), 'secret', secretNames))
+  const configs = new Map(stored.map(({ name, data }) => [configNames.get(name) ?? name, data]))
   return {
     input: { stack, services, configs, internalNetworks: internalOf((await cluster.networks.list({}, session.call)).items) },
     say(notes) {

@@ -1,0 +1,104 @@
+/** Stacks whose export once leaked a secret, lost a port, or failed under kubectl. */
+import { spawnSync } from 'node:child_process'
+import t, { type Test } from 'tap'
+import { stackLabel } from '../../lib/model/stack-label.js'
+import { fakeService, meta } from '../cli/fake-cluster.js'
+import { fakeWorld } from '../cli/fake-world.js'
+import type { Json } from '../support/kube.js'
+import { exportIn } from './support.js'
+
+const image = 'a:1'
+const dirOf = (t: Test, stack: object, files: object = {}) =>
+  t.testdir({ 'compose.yaml': JSON.stringify({ name: 's', ...stack }), ...files })
+
+t.test("a secret's value is printed nowhere, whatever repeats it", async (t) => {
+  const a = {
+    build: { context: '.', args: { DSN: '$TOKEN' } },
+    env_file: ['./envs'],
+    environment: { URL: 'db://u:$TOKEN@db', PLAIN: 'kept' },
+    configs: ['file', 'variable', 'text'],
+    volumes: ['./copy:/copy:ro'],
+  }
+  const secrets = { short: { file: './short' }, token: { environment: 'TOKEN' }, envs: { file: './envs' } }
+  const configs = { file: { file: './short' }, variable: { environment: 'TOKEN' }, text: { content: 'key = $TOKEN' } }
+  const files = { '.env': 'TOKEN=hush-hush-hush', short: 'hush\n', copy: 'hush', envs: 'A=hush1\nB=hush2\n' }
+  const { yaml, said, get } = await exportIn(dirOf(t, { services: { a }, secrets, configs }, files), '--registry', 'r.test')
+  t.notMatch(yaml + said, 'hush')
+  t.match(get('Deployment/a').spec.template.spec.containers[0].env, [
+    { name: 'PLAIN', value: 'kept' },
+    { valueFrom: { secretKeyRef: { name: 'a-env' } } },
+  ])
+  t.match(said, 'kubectl create secret generic file --from-file=file=./short')
+})
+
+t.test('a command that holds a secret is refused', async (t) => {
+  const stack = {
+    services: { a: { image, command: ['serve', '--pass=hush-hush-hush'] } },
+    secrets: { s: { content: 'hush-hush-hush' } },
+  }
+  t.match(await exportIn(dirOf(t, stack)), { code: 1, yaml: /^$/, said: /a command of s_a holds the value of a secret/ })
+})
+
+t.test('the commands pass odd paths to kubectl, and no unset variable', async (t) => {
+  const file = `a,b="c'`
+  const secrets = { odd: { file }, token: { environment: 'TOKEN' } }
+  const cwd = dirOf(t, { services: { a: { image, secrets: ['odd', 'token'] } }, secrets }, { [file]: 'value', '.env': 'TOKEN=x' })
+  const [odd, token] = (await exportIn(cwd)).said.match(/kubectl create.*/g) ?? []
+  const run = (line = '') =>
+    spawnSync('sh', ['-c', `unset TOKEN; kubectl() { cat "\${5##*=}"; }; ${line}`], { cwd, encoding: 'utf8' })
+  t.equal(run(odd).stdout, 'value')
+  t.match(run(token).stderr, 'TOKEN')
+})
+
+t.test('a changed job has another name', async (t) => {
+  const stack = { services: { migrate: { image: 'a:$V', deploy: { mode: 'replicated-job' } } } }
+  const dir = dirOf(t, stack, { one: 'V=1', two: 'V=2' })
+  const idsOf = async (file: string) => (await exportIn(dir, '--env-file', file)).ids.join()
+  t.match(await idsOf('one'), /^Job\/migrate-[\da-f]{8}$/)
+  t.equal(await idsOf('one'), await idsOf('one'))
+  t.not(await idsOf('one'), await idsOf('two'))
+})
+
+t.test('a cluster address passes every port that the stack uses', async (t) => {
+  const environment = { A: 'http://Api/', B: 'Api:9090', C: 'statsd:8125', DB_HOST: 'db', D: 'db:9187' }
+  const { get } = await exportIn(
+    dirOf(t, { services: { a: { image, environment }, Api: { image }, statsd: { image }, db: { image } } }),
+  )
+  const portsOf = (name: string) => get(`Service/${name}`).spec.ports.map((port: Json) => port.name)
+  t.same(portsOf('api'), ['tcp-9090', 'tcp-80'])
+  t.same(portsOf('statsd'), ['tcp-8125', 'udp-8125'])
+  t.equal(get('Service/db').spec.clusterIP, 'None')
+})
+
+t.test('zones, large configs, guards, images and shared volumes', async (t) => {
+  const route = { host: 'example.com', port: 80 }
+  const services = {
+    web: { image, configs: ['page'], volumes: ['both:/both'], 'x-skein-routes': [route] },
+    admin: { image, 'x-skein-routes': [{ ...route, path: '/admin', allow: ['10.0.0.0/8'] }] },
+    agent: { image, volumes: ['both:/both'], deploy: { mode: 'global' } },
+    job: { image, deploy: { mode: 'replicated-job', 'x-skein-schedule': { cron: '@daily', timezone: 'asia/kolkata' } } },
+    one: { build: '.', image: 'r.test/team/b:1' },
+    two: { build: '.', image: 'b:1' },
+  }
+  const stack = { services, volumes: { both: {} }, configs: { page: { file: './page' } } }
+  const { ids, get, said } = await exportIn(dirOf(t, stack, { page: '<p>'.repeat(25_000) }), '--registry', 'r.test/team')
+  t.match(get('CronJob/job').spec.timeZone, /^Asia\/(?:Kolkata|Calcutta)$/)
+  t.match(said, 'needs kubectl apply --server-side')
+  t.notOk(ids.includes('Ingress/web'))
+  t.match(said, 'no longer shared with web')
+  t.same(said.match(/(?<=docker push ).*/g), ['r.test/team/b:1', 'r.test/team/b-2:1'])
+})
+
+t.test('a running stack has the names of its file, and its sent files come from ConfigMaps', async (t) => {
+  const world = fakeWorld()
+  const mounts = [
+    { type: 'files', source: '/s/nginx.conf', target: '/etc/nginx.conf', digest: `sha256:${'a'.repeat(64)}`, readOnly: true },
+  ] as const
+  const task = { image, configs: [{ config: 's_page-2', target: '/page' }], mounts }
+  world.state.services = [fakeService('s_web', { spec: { name: 's_web', labels: { [stackLabel]: 's' }, task } })]
+  const labels = { 'skein.generation-of': 's_page' }
+  world.state.configs = [{ ...meta('page'), name: 's_page-2', labels, sizeBytes: 2, data: Buffer.from('hi') }]
+  const { ids, said } = await exportIn(world, 's')
+  t.same(ids, ['ConfigMap/page', 'Deployment/web', 'Service/web'])
+  t.match(said, 'kubectl create configmap web-nginx-conf --from-file=nginx.conf=/s/nginx.conf')
+})
