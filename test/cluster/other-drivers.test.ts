@@ -113,7 +113,12 @@ t.test('a remote driver states the size of its node, explains a delay, and gets 
     message: /3 problems.*:3 .*only skein has.*:6 .*DB_HOST: .*service name db.*:7 .*mounts no volume/s,
   })
   await peer.namespaces.create({ name: 'team', allow: ['drivers'] })
-  await t.rejects(peer.namespace('team').services.create({ name: 'web', task }), /only tasks of the namespace default/)
+  await peer.namespaces.create({ name: 'closed' })
+  for (const tenant of [peer.namespace('team'), peer.namespace('closed')]) {
+    await t.rejects(tenant.services.create({ name: 'web', task }), /only tasks of the namespace default/)
+    const text = 'services: { web: { image: web, x-skein-driver: kubernetes } }'
+    await t.rejects(tenant.stacks.deploy({ name: 'shop', text }), /only tasks of the namespace default/)
+  }
   t.equal((await peer.services.list()).items.length, 1)
 })
 

@@ -27,8 +27,9 @@ export async function prepareSpec(
   const view = world.store.view()
   refuseUnsent(given.task)
   if (view.outcomeOf(head.requestId) === undefined) {
-    refuseClosedSpec(view, head.namespace, given)
+    // First, because the wall would advise opening `drivers`. That allows processes on the hosts, and still no remote driver.
     refuseRemoteLacks(view, head.namespace, given)
+    refuseClosedSpec(view, head.namespace, given)
   }
   if (given.routes !== undefined) refuseBadCertificates(certificateWorld(world), service, given, head.namespace)
   if (given.routes !== undefined) refuseBadUsers(certificateWorld(world), given.routes, head.namespace)
