@@ -17,6 +17,7 @@ spec:
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
+        seccompProfile: { type: RuntimeDefault }
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -34,6 +35,9 @@ spec:
           ports:
             - { name: http, containerPort: 8080 }
             - { name: monitoring, containerPort: 9323 }
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           resources:
             requests: { cpu: 50m, memory: 128Mi }
           readinessProbe:

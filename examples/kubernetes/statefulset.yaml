@@ -17,6 +17,7 @@ spec:
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
+        seccompProfile: { type: RuntimeDefault }
         fsGroup: 1000
         # Otherwise every mount makes the peer's keys readable by the group.
         fsGroupChangePolicy: OnRootMismatch
@@ -40,6 +41,9 @@ spec:
           ports:
             - { name: http, containerPort: 8080 }
             - { name: monitoring, containerPort: 9323 }
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           resources:
             requests: { cpu: 50m, memory: 128Mi }
           readinessProbe:

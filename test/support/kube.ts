@@ -167,6 +167,12 @@ export class KubeNamespace {
     return (await this.api('GET', `pods?labelSelector=${encodeURIComponent(labelSelector)}`)).items
   }
 
+  /** From now on, the API server admits only pods that meet the Pod Security level `restricted`. */
+  async restrict(): Promise<void> {
+    const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
+    await this.#kube.api('PATCH', `/api/v1/namespaces/${this.name}`, { metadata: { labels } })
+  }
+
   /** A token of a service account. */
   async token(account: string): Promise<string> {
     return (await this.api('POST', `serviceaccounts/${account}/token`, { spec: { expirationSeconds: 3_600 } })).status.token

@@ -73,6 +73,7 @@ function settled(namespace: KubeNamespace, replicas: number, gone: readonly Json
 
 async function walk(t: Test, kind: 'statefulset' | 'deployment'): Promise<void> {
   const namespace = await kube.namespace(kind)
+  await namespace.restrict()
   const change = (spec: Json) => namespace.api('PATCH', `apps/v1/${kind}s/counter`, { spec })
   const token = (await cliOf(kube.lab.dir())('token new')).text.match(/SKN-\S+/)?.[0]
   await namespace.api('POST', 'secrets', { metadata: { name: 'counter' }, stringData: { token } })

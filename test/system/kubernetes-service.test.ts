@@ -16,6 +16,7 @@ t.test('a web service takes a good and a bad release under load, scales by itsel
     if (!t.passing()) t.comment(await ns.story())
     await ns.remove()
   })
+  await ns.restrict()
   const [httpPort, published] = await freePorts(2)
   const hosts = ['127.0.0.1', '127.0.0.2'] as const
   const outside = { listen: `${kube.nodeAddress}:0`, httpPort, httpsPort: 0, timing: {} }
@@ -37,6 +38,9 @@ services:
     x-skein-driver: kubernetes
     image: ${image}
     command: [sh, -c, 'trap exit TERM; httpd -p 8080 -h /www; ${script}']
+    user: '1000'
+    cap_drop: [ALL]
+    security_opt: [no-new-privileges]
     tmpfs: [/www]
     secrets: [word]
     ports: ['${published}:8080']
@@ -75,7 +79,16 @@ services:
   await eventually('it has shrunk', async () => (await taskPods()).length === 2)
   t.strictSame([...answers].sort(), ['200 one hush', '200 two hush'])
 
-  await manager.services.create({ name: 'arm', task: { driver: 'kubernetes', image, container: { platform: 'linux/s390x' } } })
+  await manager.services.create({ name: 'root', task: { driver: 'kubernetes', image }, restart: { when: 'none' } })
+  await eventually("task why has the admission rule's reason, and the remedy", async () =>
+    /runAsNonRoot != true; set a numeric user .*no-new-privileges]/.test(
+      await manager.tasks.why('root.1').then(({ text }) => text, String),
+    ),
+  )
+  await manager.services.remove('root')
+
+  const container = { platform: 'linux/s390x', user: '1000', capDrop: ['ALL'], securityOptions: ['no-new-privileges'] }
+  await manager.services.create({ name: 'arm', task: { driver: 'kubernetes', image, container } })
   await eventually("task why has the scheduler's reason", async () =>
     /not started yet: Unschedulable: 0\/1 nodes/.test(await manager.tasks.why('arm.1').then(({ text }) => text, String)),
   )

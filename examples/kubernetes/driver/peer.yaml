@@ -15,7 +15,14 @@ spec:
       enableServiceLinks: false
       # Covers the longest drain time and stop grace period of the tasks.
       terminationGracePeriodSeconds: 60
-      securityContext: { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
+      securityContext:
+        runAsUser: 1000
+        runAsGroup: 1000
+        runAsNonRoot: true
+        seccompProfile: { type: RuntimeDefault }
+        fsGroup: 1000
+        # Otherwise every mount makes the peer's keys readable by the group.
+        fsGroupChangePolicy: OnRootMismatch
       containers:
         - name: skein
           image: registry.example.com/skein:0.5.0
@@ -28,6 +35,9 @@ spec:
                 secretKeyRef: { name: skein, key: join }
           readinessProbe:
             httpGet: { path: /readyz, port: 9100 }
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           resources:
             requests: { cpu: 100m, memory: 256Mi }
           volumeMounts:

@@ -13,6 +13,7 @@ import { messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import { readStreamAtMost } from '../../base/read-stream.js'
 import type { KubernetesSettings } from './options.js'
+import { explainDenial } from './refusals.js'
 
 export interface Call {
   readonly query?: Readonly<Record<string, string>> | [string, string][]
@@ -158,7 +159,7 @@ export class Api {
       return new ApiError(503, `Kubernetes answers 403, just after an outage: ${reason}`)
     if (status === 401)
       reason = "the token of the peer's account has expired or was revoked; restart the peer's pod if this lasts"
-    if (status === 403 && / cannot \w+ resource /.test(reason)) reason += "; add this right to the Role of the peer's account"
+    if (status === 403) reason = explainDenial(reason)
     return new ApiError(status, `Kubernetes answers ${status}: ${reason}`, Number(headers['retry-after']) * 1_000 || 0)
   }
 

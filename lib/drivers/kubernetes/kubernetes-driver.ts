@@ -52,7 +52,10 @@ export function kubernetesDriver(options: KubernetesDriverOptions): RuntimeDrive
 /** A peer that starts during an outage of the API server waits this long. Then its tasks are replaced, and their pods deleted later. */
 const recoverMs = 20_000
 /** Without these settings a pod would have more rights than its spec asks for. Other gaps get a warning. */
-const vitalPaths = ['task.container.user', 'task.container.networkMode']
+const rejections: Readonly<Record<string, string>> = {
+  'task.container.user': 'Kubernetes takes no names; write the user as uid or uid:gid',
+  'task.container.networkMode': 'every pod has a network; leave out the mode, and deny the traffic with a NetworkPolicy',
+}
 const strict = { fieldValidation: 'Strict' }
 
 /** The pods of one start of one peer. */
@@ -97,7 +100,7 @@ class Pods {
       throw new SkeinError('ERR_SKEIN_TASK_REJECTED', why, { task: task.id })
     }
     for (const { path, why } of podGapsOf(task.spec)) {
-      if (vitalPaths.includes(path)) throw new SkeinError('ERR_SKEIN_TASK_REJECTED', `${path}: ${why}`, { task: task.id })
+      if (path in rejections) throw new SkeinError('ERR_SKEIN_TASK_REJECTED', `${path}: ${rejections[path]}`, { task: task.id })
       if (this.#warned.has(`${task.service} ${path}`)) continue
       this.#warned.add(`${task.service} ${path}`)
       this.#host.logger.warn({ service: task.serviceName, path, why }, 'a pod lacks a setting of its task')
@@ -237,7 +240,7 @@ class Pods {
           this.#troubled('delete', undefined)
           return false
         }
-        if (!isPassing(error)) this.#troubled('delete', messageOf(error).replace(` "${name}"`, ''))
+        if (!isPassing(error)) this.#troubled('delete', messageOf(error))
         if (!(await this.#api.pause(retryMs(attempt, error)))) return false
       }
     }

@@ -6,6 +6,7 @@ import type { Assigned, Unit } from '../../../lib/drivers/driver.js'
 import { type KubernetesDriverOptions, kubernetesDriver } from '../../../lib/drivers/kubernetes/index.js'
 import { type LivePod, stateOf } from '../../../lib/drivers/kubernetes/live-pod.js'
 import { bytesQuantity, cpuQuantity } from '../../../lib/drivers/kubernetes/pod-names.js'
+import { explainDenial } from '../../../lib/drivers/kubernetes/refusals.js'
 import { cgroupUsageOf, quantityOf } from '../../../lib/drivers/kubernetes/usage.js'
 import { eventually } from '../../support/engine.js'
 import { assigned } from '../task.js'
@@ -108,6 +109,15 @@ t.test('a refused pod or Secret fails the task with the reason, and leaves nothi
   api.refuse('POST secrets', 403, forbidden('create', 'secrets'))
   await t.rejects(start({ secrets: [{ id: 'a', target: 'key' }] }), /cannot create resource "secrets"/)
   t.same([api.count('POST pods'), api.pods.size], [4, 0])
+})
+
+t.test('a denial names the setting of the task that mends it', async (t) => {
+  const denial = (reason: string) => explainDenial(`pods "web-1" is forbidden: ${reason}`)
+  const low = 'minimum memory usage per Container is 8Mi, but request is 0'
+  t.equal(denial(low), `${low}; give the task a reservation`)
+  const root = 'violates PodSecurity "restricted:latest": runAsNonRoot != true'
+  t.match(denial(`${root} (pod or container "web" must set securityContext.runAsNonRoot=true)`), `${root}; set a numeric user`)
+  t.equal(denial('exceeded quota: small (pods)'), 'exceeded quota: small (pods)')
 })
 
 t.test("429, a quota's conflict and a lost answer each lead to one pod", async (t) => {

@@ -1,0 +1,19 @@
+/** Words the API server's refusals for a user who has written a task, and no pod. Pure. */
+
+const remedies: readonly (readonly [form: RegExp, remedy: string])[] = [
+  [/ cannot \w+ resource /, "add this right to the Role of the peer's account"],
+  [/^violates PodSecurity "restricted/, 'set a numeric user above 0, cap_drop: [ALL] and security_opt: [no-new-privileges]'],
+  // A limit without a reservation is sent with a request of 0.
+  [/but request is 0\b|no request is specified or request is 0|must specify requests\./, 'give the task a reservation'],
+]
+
+/** The reason of a 403, with its remedy. A task keeps only the start of a long reason, so this leaves out what does not help. */
+export function explainDenial(message: string): string {
+  const whole = message.replace(/^\S+ (?:"[^"]*" )?is forbidden: /, '')
+  // Pod Security adds to each violation the fields of the pod that would mend it.
+  const reason = whole.startsWith('violates PodSecurity')
+    ? whole.replace(/ \([^()]* must set securityContext[^()]*\)/g, '')
+    : whole
+  const remedy = remedies.find(([form]) => form.test(reason))?.[1]
+  return remedy === undefined ? reason : `${reason}; ${remedy}`
+}
