@@ -42,7 +42,8 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
   const add = async (queue: string, { requestId, ...entry }: Params<'queues.add'>['entries'][number], context: CallContext) => {
     const own = { ...context, requestId: requestIdIn(store.view(), context.namespace, requestId) }
     const submitted = submit({ op: 'queue.add', queue, ...entry }, own)
-    if (entry.jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === '')) keeper()?.proposed(keyIn(context.namespace, queue))
+    if (entry.jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === ''))
+      keeper()?.proposed(keyIn(context.namespace, queue))
     const { result: firstSeq = 0 } = await submitted
     const [index, seen] = [indexOf(queue, context), new Set<string>()]
     return entry.jobs.map(([id]) => seen.size < seen.add(id).size && (index.get(id)?.seq ?? firstSeq) >= firstSeq)
