@@ -12,6 +12,7 @@ import { BrokenPromise } from '../story.js'
 import { autoscale } from './autoscale.js'
 import { saveCluster, saveDatabase } from './backups.js'
 import { relabelWithDocker } from './docker.js'
+import { exportShop } from './export.js'
 import { moveData, restoreCopy } from './moves.js'
 import type { Operator } from './operator.js'
 import type { Shop } from './shop.js'
@@ -87,6 +88,7 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
       return hostTenant(operator, scene)
     case 'backup':
       for (const save of [saveCluster, saveDatabase]) expectSuccess(await save(operator), scene)
+      expectSuccess(await exportShop(operator, scene.isTroubled), scene)
       return undefined
   }
 }

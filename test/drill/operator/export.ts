@@ -1,0 +1,31 @@
+/** The operator keeps a way out: manifests for Kubernetes, from the stack as the year has left it. */
+import type { Output } from '../site/boot.js'
+import { BrokenPromise } from '../story.js'
+import type { Operator } from './operator.js'
+
+interface Manifest {
+  readonly kind: string
+  readonly metadata: { readonly name: string }
+  readonly spec?: { readonly replicas?: number }
+}
+
+export async function exportShop(operator: Operator, isTroubled: boolean): Promise<Output> {
+  const { app, names, replicas } = operator.shop
+  const output = await operator.skein([
+    'stack',
+    'export',
+    'shop',
+    '--kubernetes',
+    '--registry',
+    'registry.test',
+    '--format',
+    'json',
+  ])
+  if (output.code !== 0) return output
+  if (output.stdout.includes(JSON.stringify(app.key))) throw new BrokenPromise('truth', 'the export prints a secret')
+  const { items } = JSON.parse(output.stdout) as { readonly items: readonly Manifest[] }
+  const exported = items.find(({ kind, metadata }) => kind === 'Deployment' && metadata.name === names.app)?.spec?.replicas
+  if (exported !== replicas && !isTroubled)
+    throw new BrokenPromise('truth', `the export gives ${names.app} ${exported ?? 'no'} replicas, and ${replicas} run`)
+  return output
+}
