@@ -31,9 +31,11 @@ export function serviceRoutes(world: ApiWorld): readonly Route[] {
       const { id, warnings } = await createService(world, request)
       return json({ ID: id, Warnings: warnings.length === 0 ? undefined : warnings }, 201)
     }),
-    route('GET /services/{id}', async ({ ref, query }) =>
-      json((await present([await services.get(ref)], { insertDefaults: query.flag('insertDefaults') }))[0]),
-    ),
+    route('GET /services/{id}', async ({ ref, query }) => {
+      const shown = await services.get(ref)
+      services.awaited.inspected(shown.service)
+      return json((await present([shown], { insertDefaults: query.flag('insertDefaults') }))[0])
+    }),
     route('POST /services/{id}/update', async (request) => {
       const rollback = request.query.text('rollback')
       if (!['', 'none', 'previous'].includes(rollback)) throw badRequest(`unrecognized rollback option ${rollback}`)

@@ -2,6 +2,7 @@
 import { isSkeinError } from '../base/errors.js'
 import type { Service } from '../contract/service-state.js'
 import { defaultNetwork } from '../model/network.js'
+import { AwaitedUpdates } from './awaited-updates.js'
 import type { ShownService } from './present-service.js'
 import type { ApiWorld } from './route.js'
 import { type Directory, withIds } from './service-spec/references.js'
@@ -22,6 +23,7 @@ export function shownServicesOf(world: ApiWorld): ShownServices {
 }
 
 class ShownServices {
+  readonly awaited = new AwaitedUpdates()
   readonly #world: ApiWorld
   readonly #byId = new Map<string, Translated & { readonly state: string }>()
 

@@ -19,10 +19,12 @@ export function taskRoutes(world: ApiWorld): readonly Route[] {
       const unknown = filters.values('desired-state').find((state) => !(taskStates as readonly string[]).includes(state))
       if (unknown !== undefined) throw badRequest(`Invalid desired-state filter: '${unknown}'`)
       const nodes = await Promise.all(filters.values('node').map(async (ref) => (await cluster.nodes.get(ref, call)).id))
-      const named = await Promise.all(filters.values('service').map((ref) => services.get(ref)))
-      const ids = [...new Set(named.map(({ service }) => service.id))]
-      const tasks = (await Promise.all((ids.length === 0 ? [undefined] : ids).map((id) => listTasks(world, id)))).flat()
-      const byId = new Map((ids.length === 0 ? await services.list() : named).map((shown) => [shown.service.id, shown]))
+      const refs = filters.values('service')
+      const lists = await Promise.all((refs.length === 0 ? [undefined] : refs).map((ref) => listTasks(world, ref)))
+      const tasks = [...new Map(lists.flat().map((task) => [task.id, task])).values()]
+      // The services are read last, so that they show every rollback that the tasks do.
+      const named = await (refs.length === 0 ? services.list() : Promise.all(refs.map((ref) => services.get(ref))))
+      const byId = new Map(named.map((shown) => [shown.service.id, shown]))
       const fits = (task: Task): boolean => {
         const shown = byId.get(task.service)
         return (
@@ -31,7 +33,7 @@ export function taskRoutes(world: ApiWorld): readonly Route[] {
           filters.some('name', (name) => dockerTaskName(task, shown).startsWith(name)) &&
           filters.labels('label', shown?.service.spec.labels ?? {}) &&
           filters.exact('desired-state', desiredStateOf(task, shown)) &&
-          filters.some('_up-to-date', () => task.current) &&
+          filters.some('_up-to-date', () => task.current && !(shown && services.awaited.hasUnseenRollback(shown.service))) &&
           filters.exact('runtime', 'container')
         )
       }
@@ -47,7 +49,7 @@ export function taskRoutes(world: ApiWorld): readonly Route[] {
   ]
 }
 
-/** @param service An id. Default: all services. */
+/** @param service A name or an id. Default: all services. */
 export async function listTasks({ cluster, reads }: ApiWorld, service?: string): Promise<readonly Task[]> {
   const key = service === undefined ? 'tasks' : `tasks ${service}`
   return (await reads.get(key, () => cluster.tasks.list(service === undefined ? {} : { service }))).items

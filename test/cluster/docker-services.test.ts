@@ -1,5 +1,6 @@
 /** Services and tasks through Docker's API. No node has an engine, so containers stay pending and functions run. */
 import '../support/short-watch.js'
+import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import { connect } from '../../lib/index.js'
 import { filtered, startApi, type TestApi } from '../docker-api/support.js'
@@ -139,6 +140,25 @@ t.test("a process of skein's is scaled, forced, updated and rolled back as the d
   t.strictSame([await args(), (await inspect('proc')).PreviousSpec], [['sleep', '600'], undefined])
   t.match(JSON.stringify(await tasksOf({ service: ['proc'] })), 'task: non-zero exit (1)')
   t.hasStrict((await peer.services.get('proc')).spec, { priority: 2, update: policy })
+})
+
+t.test('a command that waits for an update hears of its rollback before it sees the old tasks as up to date', async (t) => {
+  const [trigger, policy] = [`${freshDir(t)}/fail`, { monitorMs: 1 }]
+  await peer.services.create(
+    { name: 'racy', task: { command: ['sleep', '600'] }, update: policy, rollback: policy },
+    { wait: true },
+  )
+  const upToDate = () => tasksOf({ service: ['racy'], '_up-to-date': ['true'], 'desired-state': ['running'] })
+  await update('racy', (spec) => {
+    spec.UpdateConfig.Monitor = 600e9
+    spec.TaskTemplate.ContainerSpec.Args = ['sh', '-c', 'until [ -e "$0" ]; do sleep 0.05; done; exit 1', trigger]
+  })
+  t.equal((await inspect('racy')).UpdateStatus.State, 'updating')
+  writeFileSync(trigger, '')
+  await eventually('the rollback has ended', async () => (await peer.services.get('racy')).update?.state === 'rollback_completed')
+  t.strictSame(await upToDate(), [])
+  t.equal((await inspect('racy')).UpdateStatus.State, 'rollback_completed')
+  t.match(await upToDate(), { length: 1 })
 })
 
 t.test('the tasks of a job belong to its iteration, and a forced update runs the job again', async (t) => {
