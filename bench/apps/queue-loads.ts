@@ -2,7 +2,7 @@
 import { deferred } from '../../lib/base/deferred.js'
 
 export const inFlight = 64
-export const sample = { to: 'ada@example.com', subject: 'Welcome to the shop', template: 'welcome', user: 4_711 }
+export const sample = { to: 'user@example.com', subject: 'Welcome to the shop', template: 'welcome', user: 4_711 }
 
 export interface QueueTarget {
   add(): Promise<unknown>

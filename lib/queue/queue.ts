@@ -42,7 +42,7 @@ const itemOptions = ['data', ...jobOptions]
  *
  * const mail = createQueue<{ to: string }>(cluster, 'mail')
  * mail.work(async ({ data }) => console.log(`sending to ${data.to}`), { concurrency: 10 })
- * await mail.add({ to: 'ada@example.com' })
+ * await mail.add({ to: 'user@example.com' })
  */
 export function createQueue<Data = unknown, Result = unknown>(
   cluster: Pick<Cluster, 'duties' | 'queues'>,

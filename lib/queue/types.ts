@@ -114,7 +114,7 @@ export interface Queue<Data = unknown, Result = unknown> {
    * import { createQueue } from 'skein/queue'
    *
    * const mail = createQueue<{ to: string }>(cluster, 'mail')
-   * await mail.add({ to: 'ada@example.com' }, { id: 'welcome/42', delayMs: 60_000 })
+   * await mail.add({ to: 'user@example.com' }, { id: 'welcome/42', delayMs: 60_000 })
    */
   add(data: Data, o?: AddOptions): Promise<AddedJob<Result>>
   /** Adds up to 1,000 jobs and 1.25 MiB atomically. A longer list is added in such parts, and cannot have checks or writes. */
