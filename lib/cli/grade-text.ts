@@ -1,3 +1,4 @@
+import { commandText } from '../base/command-text.js'
 import type { Seeds, StageResult, StoryStep } from '../grader/report.js'
 import type { Lines } from './output.js'
 
@@ -26,7 +27,7 @@ export function stageLines({ stage, failure, trace }: StageResult, { file, seeds
     '',
     `  Broken: ${claim}.`,
     `  Reason: ${message}${/[.?]$/.test(message) ? '' : '.'}`,
-    ...(seed === null ? [] : [`  Replay: skein lab check ${shellWord(file)} --stage ${stage} --seed ${seed}`]),
+    ...(seed === null ? [] : [`  Replay: skein lab check ${commandText([file])} --stage ${stage} --seed ${seed}`]),
     '',
   ]
 }
@@ -38,8 +39,4 @@ function stepLines({ step, text, state, printed = [], mistake }: StoryStep): str
     ...(state === undefined ? [] : [indent + state]),
     ...(mistake === undefined ? [] : [`${indent}Mistake: ${mistake}.`]),
   ]
-}
-
-export function shellWord(text: string): string {
-  return /^[\w./@:=+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }

@@ -87,8 +87,3 @@ export class Draft {
     this.#notes.set(`${spec.name} ${path} ${why}`, { service: spec.name, path, why })
   }
 }
-
-/** Quotes a word for a POSIX shell, if it needs that. */
-export function shellWord(word: string): string {
-  return /^[-\w@%+=:,./]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
-}

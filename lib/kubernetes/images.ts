@@ -1,9 +1,10 @@
 /** Images that only skein's nodes have. Kubernetes must pull them from a registry. */
 
 import { posix } from 'node:path'
+import { commandText } from '../base/command-text.js'
 import { parseImage, readImage } from '../model/image.js'
 import { invalidOption } from '../model/options.js'
-import { type App, type Draft, shellWord } from './draft.js'
+import type { App, Draft } from './draft.js'
 import type { ImageBuild } from './input.js'
 
 /** Maps each such image to its name in the registry, and adds the commands that put it there. */
@@ -27,8 +28,8 @@ export function imagesOf(draft: Draft, apps: readonly App[]): ReadonlyMap<string
     let pushed = isThere ? image : moved('')
     for (let count = 2; [...images.values()].includes(pushed); count++) pushed = moved(`-${count}`)
     images.set(image, pushed)
-    draft.commands.push(build ? buildCommand(draft, build, pushed) : `docker tag ${shellWord(image)} ${shellWord(pushed)}`)
-    draft.commands.push(`docker push ${shellWord(pushed)}`)
+    draft.commands.push(build ? buildCommand(draft, build, pushed) : `docker tag ${commandText([image, pushed])}`)
+    draft.commands.push(`docker push ${commandText([pushed])}`)
     if (tag === 'latest')
       draft.note(
         app,
@@ -75,7 +76,7 @@ function buildCommand(draft: Draft, build: ImageBuild, image: string): string {
     ...Object.entries(labels).flatMap(([name, value]) => ['--label', `${name}=${value}`]),
     context,
   ]
-  return `docker build ${words.map(shellWord).join(' ')}`
+  return `docker build ${commandText(words)}`
 }
 
 /** Judges a variable by its name. */

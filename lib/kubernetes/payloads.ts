@@ -3,10 +3,11 @@
 import { isUtf8 } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { posix } from 'node:path'
+import { commandText } from '../base/command-text.js'
 import type { PayloadPlace } from '../drivers/kubernetes/pod.js'
 import { unlessEmpty } from '../drivers/kubernetes/pod-names.js'
 import type { PayloadKind } from '../model/payload.js'
-import { type App, type Draft, shellWord } from './draft.js'
+import type { App, Draft } from './draft.js'
 import type { LocalFile } from './input.js'
 
 /** `kubectl apply` copies an object into an annotation, which holds 256 KiB. The object's metadata needs the rest. */
@@ -46,7 +47,7 @@ export class Payloads {
     if (known !== undefined) return known
     const name = draft.take('Secret', `${draft.short(secret)}-tls`)
     this.#certificates.set(`${secret} ${keySecret}`, name)
-    const [cert, key] = [secret, keySecret].map((each) => shellWord(this.#fileOf('secret', each)))
+    const [cert, key] = [secret, keySecret].map((each) => commandText([this.#fileOf('secret', each)]))
     draft.commands.push(`kubectl create secret tls ${name} --cert=${cert} --key=${key}`)
     return name
   }
@@ -99,7 +100,7 @@ export class Payloads {
     const draft = this.#draft
     const name = this.#folders.get(path)?.name ?? draft.take('ConfigMap', `${app.name}-${posix.basename(path)}`)
     const key = isFile ? keyOf(posix.basename(path)) : undefined
-    const files = key === undefined ? `--from-file=${shellWord(path)}` : fromFiles([{ key, file: path }])
+    const files = key === undefined ? `--from-file=${commandText([path])}` : fromFiles([{ key, file: path }])
     if (!this.#folders.has(path)) draft.commands.push(`kubectl create configmap ${name} ${files}`)
     draft.note(
       app,
@@ -183,8 +184,8 @@ function fromFiles(files: readonly { readonly key: string; readonly file: string
   let descriptor = 2
   const words = files.map(({ key, file }) =>
     /[,="\r\n]/.test(file)
-      ? `--from-file=${key}=/dev/fd/${++descriptor} ${descriptor}<${shellWord(file)}`
-      : `--from-file=${key}=${shellWord(file)}`,
+      ? `--from-file=${key}=/dev/fd/${++descriptor} ${descriptor}<${commandText([file])}`
+      : `--from-file=${key}=${commandText([file])}`,
   )
   return words.join(' ')
 }

@@ -1,11 +1,12 @@
 import { realpath, stat, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import { commandText } from '../../base/command-text.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { type Stage, type StageResult, seedsDefault, stages } from '../../grader/report.js'
 import { type Act, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { shellWord, stageLines } from '../grade-text.js'
+import { stageLines } from '../grade-text.js'
 import type { Session, SharedOptions } from '../session.js'
 
 interface CheckFlags extends SharedOptions {
@@ -48,7 +49,7 @@ function positive(text: string): number {
 async function writeStarter({ world, output }: Session, file: string): Promise<ExitCode> {
   const { starter } = await import('../../grader/index.js')
   const path = resolve(world.cwd, file)
-  const name = shellWord(file)
+  const name = commandText([file])
   await writeFile(
     path,
     starter.replace('THIS_FILE', () => name.replace(/[\n\r\u2028\u2029]/g, '?')),
