@@ -117,8 +117,9 @@ export class QueueKeeper implements Keeper {
    * so the two commits overlap.
    */
   proposed(queue: string): void {
-    const [index, followers] = [this.#queues.index(queue), [...(this.#followers.get(queue)?.values() ?? [])]]
+    const index = this.#queues.index(queue)
     if (index.count('waiting') + index.count('active') > 0 || this.#queues.record(queue)?.isPaused) return
+    const followers = [...(this.#followers.get(queue)?.values() ?? [])]
     const follower = followers.every(({ woken }) => woken === undefined) ? followers.find(({ free }) => free > 0) : undefined
     if (follower === undefined) return
     follower.woken = { jobs: 1, untilMs: this.#world.store.time.now() + answerMs, isAhead: true }
