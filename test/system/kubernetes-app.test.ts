@@ -63,7 +63,6 @@ class Client {
 function settled(namespace: KubeNamespace, replicas: number, gone: readonly Json[] = []): Promise<Json[]> {
   const isNew = ({ metadata }: Json) => !gone.some((old) => old.metadata.uid === metadata.uid)
   async function look() {
-    await sleep(400)
     const pods = await namespace.pods()
     return pods.length === replicas && pods.every((pod) => isReady(pod) && isNew(pod)) && pods
   }
