@@ -286,6 +286,37 @@ t.test('an operator whose only manager is demoted goes on with another one', asy
   t.match(await late.nodes.label(asked.id, { round: '3' }), { labels: { round: '3' } }, 'a client that connects later works too')
 })
 
+t.test('clients connect through a peer at every moment of its demotion and promotion', async (t) => {
+  const [first, , moved] = (await managers(t)).peers as [Peer, Peer, Peer]
+  const through = (url: string, ...others: string[]): string => url.replace(/@.*/, `@${[moved.address, ...others].join()}`)
+  const operator = through(await first.invite('manager'))
+  const app = through(await first.invite('worker'))
+  // A worker cannot check an access key, so it names no managers to its holder.
+  const holder = through((await first.access.create({ name: 'ci', role: 'viewer' })).key, first.address)
+  const failures: string[] = []
+  let isMoving = true
+  const visits = [operator, operator, operator, app, holder].map(async (url) => {
+    while (isMoving) {
+      try {
+        await using client = await connect(url)
+        await client.services.list()
+      } catch (error) {
+        failures.push(String(error))
+      }
+    }
+  })
+  try {
+    await first.nodes.demote(moved.id)
+    await eventually('it is a worker', async () => moved.role === 'worker')
+    await first.nodes.promote(moved.id)
+    await becomes(first, 'm1,m2,m3', ['leader', 'voter'])
+  } finally {
+    isMoving = false
+    await Promise.all(visits)
+  }
+  t.same(failures, [])
+})
+
 t.test('an operator who reached a worker while the manager was away operates again once that is back', async (t) => {
   const dir = freshDir(t)
   const manager = await startPeer(t, { dir, timing: quick })

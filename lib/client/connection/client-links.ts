@@ -163,9 +163,8 @@ export class ClientLinks implements ManagersInReach {
           closeAll(workers)
           return link
         }
-        workers.push(link)
         if (this.#needsManager) await this.#hear(link)
-        mayAnswerYet ||= !link.isUp
+        workers.push(link)
       } catch (error) {
         if (isSkeinError(error, 'ERR_SKEIN_BAD_ACCESS_KEY') && error.detail.reason !== 'unknown') {
           closeAll(workers)
@@ -201,7 +200,10 @@ export class ClientLinks implements ManagersInReach {
     return await this.#pool.dial(address, how)
   }
 
-  /** Exchanges the token for a certificate. @throws {SkeinError} ERR_SKEIN_NOT_LEADER if the peer is a worker */
+  /**
+   * Exchanges the token for a certificate.
+   * @throws {SkeinError} ERR_SKEIN_NOT_LEADER from a worker, ERR_SKEIN_PRECONDITION from a new manager that has no tables yet
+   */
   async #certify(token: JoinToken, address: string, how: DialOptions): Promise<void> {
     const { credentials } = this.#target
     const { role, secret } = token
@@ -212,17 +214,21 @@ export class ClientLinks implements ManagersInReach {
       const { own, trust } = await askCredential(link, keys, { role, secret }, systemRandom)
       credentials.replace({ own, trust })
     } catch (error) {
-      if (isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) await this.#hear(link)
+      if (isOneOf(error, ['ERR_SKEIN_NOT_LEADER', 'ERR_SKEIN_PRECONDITION'])) await this.#hear(link)
       throw error
     } finally {
       link.close('answered')
     }
   }
 
-  /** Adds the managers that a worker knows. A manager in the URL may have been demoted. */
-  async #hear(worker: Link): Promise<void> {
-    const named = (await managersAsOf(worker)).filter((address) => !this.#known.includes(address))
+  /**
+   * Adds the managers that this peer knows. A manager in the URL may have been demoted, or may have only just become one.
+   * @throws {SkeinError} ERR_SKEIN_LINK_LOST, because a peer closes its links when its role changes
+   */
+  async #hear(link: Link): Promise<void> {
+    const named = (await managersAsOf(link)).filter((address) => !this.#known.includes(address))
     if (this.#known.length < knownMax) this.#known.push(...named)
+    if (!link.isUp) throw new SkeinError('ERR_SKEIN_LINK_LOST', `${link.remote} closed the link`, { node: link.identity.node })
   }
 
   #unreachable(when: string): SkeinError {
