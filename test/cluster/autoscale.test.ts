@@ -89,6 +89,8 @@ t.test('a connection wakes a service, and keeps it awake while it is open', slow
   await asleep('inner')
   t.equal(String(await exchange(socket, 'still there')), 'still there')
   await asleep('echo')
+  // Until the far node hears of the drain, the last task still serves its clients.
+  await eventually('it drains', async () => b.endpoints.list({ service: 'echo' }).every(({ state }) => state !== 'ready'))
   t.not(await ask(far, published), task, 'a client that comes while the last task stops gets the next task')
 })
 
