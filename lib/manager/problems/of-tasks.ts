@@ -58,10 +58,11 @@ export function ofTasks(
       : `${subject} runs ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${shown.ready === undefined ? 'healthy' : 'ready'}`}`
   const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(facts, name, worst)
   const isLoopOfAll = troubles.filter(({ kind }) => kind === 'looping').length >= running
+  const failsClients = isOut && !isFirstStart(service, worst, nowMs)
   return {
     id: tasksProblemId(service.id),
     kind: isJob ? 'job' : worst?.kind === 'data' ? 'volume' : 'tasks',
-    severity: isOut || (worst?.kind === 'looping' && isLoopOfAll && !isJob) ? 'critical' : 'warning',
+    severity: failsClients || (worst?.kind === 'looping' && isLoopOfAll && !isJob) ? 'critical' : 'warning',
     title,
     detail: joined(reason, ...causes.slice(0, 3).map((node) => nodes.get(node)?.title)),
     remedy: ways || (isOfNodes ? "the cluster's admin can bring the node back; its tasks move if it stays away" : remedy),
@@ -71,6 +72,12 @@ export function ofTasks(
     ...(isOfNodes && { causes: causes.map(nodeProblemId) }),
     asEffect: isOfNodes ? `${title}${ways && ` (${ways})`}` : `${title}: ${reason}`,
   }
+}
+
+/** A new service that pulls its image or warms up has no clients to fail yet. */
+function isFirstStart({ provenVersion, rollout }: Service, worst: SlotTrouble | undefined, nowMs: number): boolean {
+  if (provenVersion !== undefined || rollout !== undefined || worst?.kind !== 'starting') return false
+  return worst.task.generation === 1 && nowMs - (worst.sinceMs ?? nowMs) < startMs.beside
 }
 
 /** The tasks that are on record as running on nodes that do not answer. `mayServe` counts those that are not known to be gone. */

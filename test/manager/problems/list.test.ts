@@ -71,7 +71,8 @@ t.test('each way in which tasks do not work has its words', async (t) => {
   for (const [world, title, detail] of [
     [web(2, 'missing'), 'critical: web runs 0 of 2 tasks', /was rejected/],
     [web(2, 'missing 2'), 'warning: web runs 1 of 2 tasks', /web\.2 was rejected/],
-    [web(1, 'pulls'), 'critical: web runs 0 of 1 task', /is assigned on n\d/],
+    [web(1, 'pulls'), 'warning: web runs 0 of 1 task', /is assigned on n\d/],
+    [web(1, 'pulls').run(120_000), 'critical: web runs 0 of 1 task', /is assigned on n\d/],
     [web(2, 'pulls 2').run(120_000), 'warning: web runs 1 of 2 tasks', /web\.2 is assigned/],
     [web(2, 'wavers', ready), 'critical: web runs 2 of 2 tasks, 2 not ready', /no database/],
     [web(1, 'crashes', { restart: { when: 'none' } }), 'critical: web runs 0 of 1 task', /is not restarted/],
@@ -84,6 +85,12 @@ t.test('each way in which tasks do not work has its words', async (t) => {
   t.same(titlesOf(web(2, 'pulls 2')), [], 'a slow start beside a task that serves')
   t.same(titlesOf(web(1, 'exits', { restart: { when: 'on-failure' } })), [], 'work that has finished')
   t.same(titlesOf(web(1, 'exits', { restart: { delayMs: 60_000 } }).run(20_000)), [], 'work that repeats')
+})
+
+t.test('a slow start is critical at once for a service that has served before', async (t) => {
+  const world = web(1, 'pulls n2 n3').deploy('pulls n2 n3', { replicas: 0 }).run(5_000)
+  world.drain('n1')
+  t.same(titlesOf(world.deploy('pulls n2 n3').run(9_000)), ['critical: web runs 0 of 1 task'])
 })
 
 t.test('a dead node is one entry, and a namespace sees its own services instead', async (t) => {
