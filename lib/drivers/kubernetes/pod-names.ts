@@ -42,7 +42,11 @@ export function plainName(text: string, charsMax = 63): string {
 /** The text itself if Kubernetes takes it as a name. Otherwise the nearest name, with a digest that keeps different texts apart. */
 export function uniqueName(text: string, charsMax = 63): string {
   if (plainName(text, charsMax) === text) return text
-  return `${plainName(text, charsMax - 11)}-${createHash('sha256').update(text).digest('hex').slice(0, 10)}`
+  return `${plainName(text, charsMax - 11)}-${shortDigest(text)}`
+}
+
+export function shortDigest(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 10)
 }
 
 /**

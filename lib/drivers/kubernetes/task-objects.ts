@@ -1,9 +1,8 @@
 /** The objects that the driver creates for a task: a pod, and one Secret with all its secrets and configs. Pure. */
-import { createHash } from 'node:crypto'
 import type { Assigned } from '../driver.js'
 import type { Container } from './exec.js'
 import { podSpecOf } from './pod.js'
-import { annotationsOf, bytesQuantity, plainName } from './pod-names.js'
+import { annotationsOf, bytesQuantity, plainName, shortDigest } from './pod-names.js'
 import { peerLabel } from './watch.js'
 
 export interface Owner {
@@ -13,7 +12,7 @@ export interface Owner {
 
 /** A task always gets the same name, so that a repeated request creates no second pod. */
 export function containerOf({ id, service, serviceName = service, slot }: Assigned, node: string): Container {
-  const digest = createHash('sha256').update(`${node} ${id}`).digest('hex').slice(0, 10)
+  const digest = shortDigest(`${node} ${id}`)
   return { pod: `${plainName(`${serviceName}-${slot}`, 52)}-${digest}`, container: plainName(serviceName) }
 }
 
