@@ -1,5 +1,5 @@
+import type { DecodedText } from '../base/decode-text.js'
 import { isError, messageOf } from '../base/errors.js'
-import type { DecodedText } from './decode-text.js'
 
 /** A file that a stack file refers to, or why it is unreadable. `isAbsent` means that no file exists at that path. */
 export type Content = DecodedText | { readonly why: string; readonly isAbsent: boolean }

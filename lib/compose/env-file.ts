@@ -1,6 +1,6 @@
 /** The text of a file of KEY=VALUE lines: the `.env` beside a stack file, an `env_file`, an `--env-file`. */
 
-import { type DecodedText, encodingRemedy } from './decode-text.js'
+import { type DecodedText, encodingRemedy } from '../base/decode-text.js'
 import { type Environment, interpolate, type LookUp, Refusal, tooLongWords, valueIn } from './interpolate.js'
 
 export interface EnvFile {

@@ -1,6 +1,6 @@
+import { decodeText } from '../base/decode-text.js'
 import { SkeinError } from '../base/errors.js'
 import { type ReadFile, whyUnreadable } from './contents.js'
-import { decodeText } from './decode-text.js'
 import { type EnvNote, envFileBytesMax, problemsOf, readEnvText, valuesOf } from './env-file.js'
 import type { Environment } from './interpolate.js'
 import { readAtMost } from './read-at-most.js'

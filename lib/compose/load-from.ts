@@ -1,6 +1,7 @@
 /** The loader. It has no way to a file or a variable except the `Supply` that it is handed. */
 
 import { basename, dirname, join, resolve, sep } from 'node:path'
+import { decodeText } from '../base/decode-text.js'
 import { isError, SkeinError } from '../base/errors.js'
 import { visible } from '../base/visible.js'
 import { abilitiesOf, type Declarations, driverOf } from '../model/driver-abilities.js'
@@ -9,7 +10,6 @@ import type { Node } from '../model/node.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../model/payload.js'
 import { askModel } from './check-spec.js'
 import { type Content, Contents, type ReadFile, whyUnreadable } from './contents.js'
-import { decodeText } from './decode-text.js'
 import { type Enclosure, notEnclosed } from './enclosure.js'
 import { envFileBytesMax } from './env-file.js'
 import type { Environment } from './interpolate.js'

@@ -1,8 +1,8 @@
 /** Resolves `extends` and `env_file`, so that each service of a stack file is self-contained. */
 import { dirname, resolve } from 'node:path'
+import { encodingRemedy } from '../base/decode-text.js'
 import { valueBytes, wholeBytesOf } from './budget.js'
 import type { Content } from './contents.js'
-import { encodingRemedy } from './decode-text.js'
 import { readEnvFiles } from './env-files.js'
 import { type Field, readMap, readText, wrong } from './fields.js'
 import { knownNowhere } from './keys.js'

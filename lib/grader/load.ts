@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { decodeText } from '../base/decode-text.js'
 import { seededRandom } from '../base/random.js'
 import type { Runtime } from './globals.js'
 import { limits } from './limits.js'
@@ -48,16 +49,21 @@ export async function load(path: string): Promise<Subject | Finding> {
   return { property: 'load', message: 'the file exports no class. Expected: export class Raft { … }' }
 }
 
-/** Node takes a `.js` file for CommonJS if a package.json above it says so, and refuses names that it does not know. */
+/** Node takes a `.js` file for CommonJS if a package.json above it says so. It refuses unknown names, and reads only UTF-8. */
 function importAsModule(path: string, source: string, error: unknown): Promise<object> {
   const isUnknown = error instanceof Error && 'code' in error && error.code === 'ERR_UNKNOWN_FILE_EXTENSION'
-  if (path.endsWith('.mjs') || !(isUnknown || error instanceof SyntaxError)) throw error
-  const text = `${readFileSync(path, 'utf8')}\n//# sourceURL=${source}`
+  const isReadRight = path.endsWith('.mjs') && !readFileSync(path).includes(0)
+  if (isReadRight || !(isUnknown || error instanceof SyntaxError)) throw error
+  const text = `${textOf(path)}\n//# sourceURL=${source}`
   return import(`data:text/javascript;base64,${Buffer.from(text).toString('base64')}`)
 }
 
 /** The error of an import has no position. Node prints one only for an error that nothing catches. */
 function lineOfSyntaxError(path: string): string | undefined {
-  const options = { input: readFileSync(path), encoding: 'utf8' } as const
+  const options = { input: textOf(path), encoding: 'utf8' } as const
   return /^\[stdin\]:(\d+)/.exec(spawnSync(process.execPath, ['--check', '--input-type=module'], options).stderr)?.[1]
+}
+
+function textOf(path: string): string {
+  return decodeText(readFileSync(path)).text
 }

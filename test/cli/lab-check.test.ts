@@ -39,6 +39,13 @@ t.test('the packaged command passes a correct Raft, also in a folder of CommonJS
   })
 })
 
+t.test('a file in UTF-16, as PowerShell writes it, is graded, and its syntax errors have their line', slow, async (t) => {
+  const wide = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le')
+  const dir = t.testdir({ 'raft.mjs': wide(plain), 'broken.mjs': wide('// one\nexport class Raft { ) }\n') })
+  t.match(await lab(dir, 'check', 'raft.mjs', '--stage', 'election', '--seeds', '2'), { code: 0 })
+  t.match(await lab(dir, 'check', 'broken.mjs', '--stage', 'election'), { code: 1, out: /SyntaxError.*at broken\.mjs:2/ })
+})
+
 t.test("a failure prints its story and how to replay it, and the student's text stays text", slow, async (t) => {
   const dir = t.testdir({
     'my raft.mjs': edited(plain, ['&& isFree', ''], ['this.currentTerm++', "this.currentTerm++; console.log('\\x1b[2J')"]),

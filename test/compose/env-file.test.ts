@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of env files are what is tested here
 import fc from 'fast-check'
 import t from 'tap'
-import { decodeText } from '../../lib/compose/decode-text.js'
+import { decodeText } from '../../lib/base/decode-text.js'
 import { parseEnvFile, readEnvText } from '../../lib/compose/env-file.js'
 
 /** Each case has a file and the expected value of V. The environment holds SHELL=s and BOTH=shell. */

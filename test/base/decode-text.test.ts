@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { decodeText } from '../../lib/compose/decode-text.js'
+import { decodeText } from '../../lib/base/decode-text.js'
 
 const swapped = (bytes: Buffer): Buffer => Buffer.from(bytes).swap16()
 const utf32 = (text: string, write: 'writeUInt32LE' | 'writeUInt32BE'): Buffer => {
