@@ -78,7 +78,11 @@ services:
 t.test('a connection wakes a service, and keeps it awake while it is open', slow, async (t) => {
   const published = await unusedPort()
   const spec = { task: echoTask, autoscale: sleepy, ...quickly }
-  await a.services.create({ ...spec, name: 'echo', ports: [{ published }] }, { wait: true })
+  // Only tasks on a network have endpoints, which show when their node drains them.
+  await a.networks.create({ name: 'back' })
+  const isReady = (): boolean => a.endpoints.list({ service: 'echo' }).some(({ state }) => state === 'ready')
+  const onNetwork = { ...echoTask, networks: ['back'] }
+  await a.services.create({ ...spec, name: 'echo', task: onNetwork, ports: [{ published }] }, { wait: true })
   await asleep('echo')
   const { socket, task } = await greet(far, published)
   // The second service is the clock: it begins later, and sleeps twice meanwhile.
@@ -87,10 +91,10 @@ t.test('a connection wakes a service, and keeps it awake while it is open', slow
   const { host, port } = await b.endpoints.address('inner')
   t.ok(await ask(host, port), 'a name wakes its service')
   await asleep('inner')
+  t.ok(isReady())
   t.equal(String(await exchange(socket, 'still there')), 'still there')
   await asleep('echo')
-  // Until the far node hears of the drain, the last task still serves its clients.
-  await eventually('it drains', async () => b.endpoints.list({ service: 'echo' }).every(({ state }) => state !== 'ready'))
+  await eventually('it drains', async () => !isReady())
   t.not(await ask(far, published), task, 'a client that comes while the last task stops gets the next task')
 })
 
