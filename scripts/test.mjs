@@ -103,7 +103,7 @@ async function runTests() {
   const last = batches(names.filter(isSolitary))
   progress.total = progress.seconds.size + jobs.length + last.length
   await runInLanes(jobs, { processors, waitingMax }, ending.signal)
-  for (const batch of last) if (!ending.signal.aborted) await testJob(batch, { engine: otherEngine, limitMs: 900_000 }).run()
+  for (const batch of last) if (!ending.signal.aborted) await testJob(batch, { engine: otherEngine }).run()
   const slowest = [...progress.seconds].sort(([, a], [, b]) => b - a).slice(0, 12)
   progress.say(`${names.length} test files in ${progress.elapsed}; longest: ${slowest.map((each) => each.join(' ')).join(', ')}`)
 }

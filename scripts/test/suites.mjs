@@ -154,7 +154,7 @@ export const onEachEngine = [
 /** These files run on other versions of Node too, as the pure ones do. They depend on Node's native handles and its HTTP/2. */
 export const onEachNode = ['cluster/http2', 'cluster/kept-proxy']
 
-/** These files judge times on a whole cluster, so nothing runs beside them. They run last, and may take longer than others. */
+/** These files judge times on a whole cluster, so nothing runs beside them. They run last. */
 export const solitary = ['drill/drill', 'system/one-kubernetes']
 
 /** The later seeds of the two longest simulations. They alone would take half of the time of `npm test`, so they need `--all-seeds`. */

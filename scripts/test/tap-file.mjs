@@ -7,10 +7,10 @@ import { fileURLToPath } from 'node:url'
 import { Parser } from 'tap-parser'
 import { startContained } from './contained.mjs'
 
-/** A file that takes longer hangs: the longest takes a minute or two, and several times as long on a busy machine. */
-const LIMIT_MS = 480_000
-/** Tap's own limit, unless a file sets another. It is shorter, so that tap can report which test hangs. */
-const TAP_LIMIT_SECONDS = 420
+/** A file that takes longer hangs: the longest takes three minutes, and several times as long on a busy machine. */
+const LIMIT_MS = 900_000
+/** Tap's own limit, unless a file sets another, is this much shorter, so that tap can report which test hangs. */
+const TAP_LEAD_MS = 60_000
 const LEAN = fileURLToPath(new URL('lean.cjs', import.meta.url))
 const STDERR_MAX = 4_000
 
@@ -35,7 +35,7 @@ export async function runTapFile(
     ...variables,
     NODE_EXTRA_CA_CERTS: undefined, // tests reach no outside server, and reading the file triples the cost of starting Node
     PATH: `${dirname(node)}${delimiter}${process.env.PATH}`,
-    TAP_TIMEOUT: String(Math.max(TAP_LIMIT_SECONDS, (limitMs - LIMIT_MS) / 1_000 + TAP_LIMIT_SECONDS)),
+    TAP_TIMEOUT: String((Math.max(LIMIT_MS, limitMs) - TAP_LEAD_MS) / 1_000),
   }
   const { child, killGroup, ended } = startContained(node, ['--require', LEAN, ...flags, path, ...args], { env, isSpare })
   const counts = { passed: 0, failed: 0, reasons: [] }

@@ -24,7 +24,7 @@ const varying = [/\bh[123]\b/g, /^[a-z0-9]{12}\b/g, /(?<= in )\d.*s$/g, /shop_ap
 const hasCurl = spawnSync('curl', ['--version']).error === undefined
 const skip = labObstacle() ?? imagesObstacle() ?? (!(hasPebble && hasCurl) && 'needs pebble and curl')
 const lab = skip ? '' : isolate()
-const timeout = 580_000
+const timeout = 840_000
 t.setTimeout(timeout)
 // The hosts and servers end with the lab, which ends with this process.
 if (!skip) t.teardown(() => void setImmediate(() => process.exit()))
