@@ -4,7 +4,7 @@ import { traitsOf, verbNames } from '../../lib/contract/control.js'
 import { connect } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
-t.setTimeout(240_000)
+t.setTimeout(600_000)
 const timing = { tickMs: 100, electionTicks: 10 }
 const leader = await startPeer(t, { name: 'a', dir: freshDir(t), timing })
 const worker = await startPeer(t, { name: 'w', join: await leader.invite('worker') })

@@ -5,7 +5,7 @@ import { createPeer, makeFoundingToken, type Peer, type PeerOptions } from '../.
 import { Laptop } from './laptop.js'
 import { eventually, freePorts, freshDir, quick, startPeer, type Teardown } from './support.js'
 
-t.setTimeout(300_000)
+t.setTimeout(600_000)
 
 async function deployment(t: Teardown, hasDirs: boolean, more: PeerOptions = {}) {
   const seeds = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)

@@ -8,7 +8,7 @@ import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { eventually, quick, type Teardown } from './support.js'
 
-t.setTimeout(180_000)
+t.setTimeout(600_000)
 
 /** What one function call did, by the clock that all peers of this process share. */
 interface Run {

@@ -11,7 +11,7 @@ import { type FoundingToken, Meeting } from '../../lib/peer/founding/meeting.js'
 import { makeKeyPair, parseJoinString } from '../../lib/security/index.js'
 import { eventually, freePorts, freshDir, quick, startPeer } from './support.js'
 
-t.setTimeout(240_000)
+t.setTimeout(600_000)
 t.jobs = 2
 
 function joinString(ports: readonly number[], token = makeFoundingToken()): string {

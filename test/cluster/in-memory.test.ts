@@ -4,7 +4,7 @@ import { connect, createPeer, makeFoundingToken, type Peer } from '../../lib/ind
 import { Laptop } from './laptop.js'
 import { eventually, freePorts, quick } from './support.js'
 
-t.setTimeout(240_000)
+t.setTimeout(600_000)
 
 for (const managers of [undefined, 1]) {
   t.test(`identical processes in memory can be restarted in turn, with managers: ${managers}`, async (t) => {

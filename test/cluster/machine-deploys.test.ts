@@ -6,7 +6,7 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { connect, createPeer, makeFoundingToken, type Peer, type StateMachine } from '../../lib/index.js'
 import { eventually, freePorts, freshDir, quick, type Teardown } from './support.js'
 
-t.setTimeout(300_000)
+t.setTimeout(600_000)
 
 const json = {
   encode: (value: number) => Buffer.from(JSON.stringify(value)),

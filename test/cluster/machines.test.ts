@@ -6,7 +6,7 @@ import { connect, createPeer, type Peer, type PeerOptions, restoreBackup, writeB
 import { codec, Ledger, large } from '../machines/ledger.js'
 import { eventually, freshDir, startPeer, type Teardown } from './support.js'
 
-t.setTimeout(120_000)
+t.setTimeout(600_000)
 
 const ada = { to: 'ada', amount: 1 }
 

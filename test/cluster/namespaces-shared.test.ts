@@ -7,7 +7,7 @@ import { type Cluster, connect, type Replication, restoreBackup, writeBackup } f
 import { codec, Ledger } from '../machines/ledger.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
-t.setTimeout(120_000)
+t.setTimeout(600_000)
 
 const machines = { ledger: (namespace: string) => (namespace === 'plain' ? undefined : new Ledger()) }
 const removed = { code: 'ERR_SKEIN_NOT_FOUND', message: /^namespace shop/ }

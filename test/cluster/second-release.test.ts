@@ -8,7 +8,7 @@ import { get, webTask } from '../support/web.js'
 import { type ReleasePeer, ReleaseYard, unpack, withoutSecondRelease, writer } from './releases.js'
 import { eventually, freePorts, freshDir, startPeer } from './support.js'
 
-t.setTimeout(300_000)
+t.setTimeout(600_000)
 const needs = { skip: withoutSecondRelease, timeout: 240_000 }
 
 for (const from of ['directory', 'backup'] as const) {

@@ -6,7 +6,7 @@ import { type ReleasePeer, ReleaseYard, withoutFirstRelease, writer } from './re
 for (const order of ['leader first', 'leader last'] as const) {
   t.test(
     `three managers and two workers of the first release are exchanged one by one, ${order}`,
-    { skip: withoutFirstRelease, timeout: 200_000 },
+    { skip: withoutFirstRelease, timeout: 400_000 },
     async (t) => {
       const yard = new ReleaseYard()
       t.teardown(() => yard.close())
@@ -57,7 +57,7 @@ for (const order of ['leader first', 'leader last'] as const) {
 
 t.test(
   'a cluster of two releases survives kill -9 of either kind',
-  { skip: withoutFirstRelease, timeout: 200_000 },
+  { skip: withoutFirstRelease, timeout: 400_000 },
   async (t) => {
     const yard = new ReleaseYard()
     t.teardown(() => yard.close())

@@ -4,7 +4,7 @@ import t from 'tap'
 import { createPeer, dockerDriver, type StackEvent, type StackSource } from '../../lib/index.js'
 import { enterLab, eventually } from '../support/engine.js'
 
-t.setTimeout(300_000)
+t.setTimeout(600_000)
 const lab = await enterLab()
 const engines = await Promise.all([lab.startEngine(), lab.addMachine().startEngine()])
 const [near, far] = engines

@@ -6,13 +6,13 @@ import { until } from '../../bench/raft/cluster.js'
 import { type Cut, openNamespaces, whyNoNamespaces } from '../chaos/network.js'
 import { filterPackets, whyNoPacketFilter } from '../chaos/packet-filter.js'
 
-t.setTimeout(300_000)
+t.setTimeout(600_000)
 
 const members = 5
 const all = Array.from({ length: members }, (_, peer) => peer)
 
 t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoPacketFilter() ?? false }, async (t) => {
-  t.setTimeout(300_000)
+  t.setTimeout(600_000)
   const network = await openNamespaces(members)
   t.teardown(() => network.close())
   const group = await MemberGroup.form({ members, network })

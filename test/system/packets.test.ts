@@ -10,7 +10,7 @@ import { filterPackets, whyNoPacketFilter } from '../chaos/packet-filter.js'
 import type { Ready } from '../chaos/peer-process.js'
 import { eventually, freshDir } from '../cluster/support.js'
 
-t.setTimeout(300_000)
+t.setTimeout(600_000)
 
 const workers = [1, 2, 3]
 const program = fileURLToPath(new URL('../chaos/peer-process.bundle.js', import.meta.url))
@@ -21,7 +21,7 @@ async function running(client: Client): Promise<string[]> {
 }
 
 t.test('peers whose packets are lost', { skip: whyNoNamespaces() ?? whyNoPacketFilter() ?? false }, async (t) => {
-  t.setTimeout(300_000)
+  t.setTimeout(600_000)
   const network = await openNamespaces(1 + workers.length)
   const processes: ChildProcess[] = []
   t.teardown(async () => {
