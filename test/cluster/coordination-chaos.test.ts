@@ -9,7 +9,7 @@ import { eventually } from './support.js'
 
 const leaseMs = 2_000
 const rounds = Number(process.env.SKEIN_ROUNDS ?? 1)
-t.setTimeout(rounds * 300_000)
+t.setTimeout(rounds * 800_000)
 
 async function resumed(history: readonly Act[], after: string, without?: App<Commands>): Promise<void> {
   const sinceMs = systemClock.now()

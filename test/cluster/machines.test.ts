@@ -21,11 +21,13 @@ const checkpointed = (peer: Peer) =>
   eventually('a checkpoint', async () => (await peer.machines.list()).items.every(({ tailBytes }) => tailBytes < 100_000))
 
 t.test('managers, a worker and a client share one ledger, also when the leader stops', async (t) => {
-  const a = await start(t)
+  // A call waits five election timeouts for a leader. With quick ones, an election on a busy machine can outlast that.
+  const timing = {}
+  const a = await start(t, { timing })
   const [asManager, asWorker] = [await a.peer.invite('manager'), await a.peer.invite('worker')]
   const [b, c, worker] = await Promise.all([
-    start(t, { join: asManager }),
-    start(t, { join: asManager }),
+    start(t, { join: asManager, timing }),
+    start(t, { join: asManager, timing }),
     start(t, { join: asWorker }),
   ])
   await voters(a.peer, 3)

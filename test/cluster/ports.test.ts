@@ -218,6 +218,10 @@ t.test('a port of a foreign process rejects the task, which names port and node'
   const foreign = createServer().listen(port, hostB)
   await once(foreign, 'listening')
   t.teardown(() => void foreign.close())
+  // A task skips the check if the proxy is slow to answer, so the proxy must be running already.
+  const other = await unusedPort()
+  await deploy(a, { name: 'other', placement: on(b), ports: [{ published: other }] })
+  await answers(hostB, other)
   for (const mode of ['host', 'ingress'] as const) {
     await a.services.create({ name: mode, task: echoTask, placement: on(b), ports: [{ published: port, mode }] })
     const { why } = await eventually('it is rejected', async () =>

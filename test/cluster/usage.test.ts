@@ -109,7 +109,9 @@ await t.test(
       const web = services.find(({ name }) => name === 'site_web')
       const isHalf = ({ requestsPerSecond = 0, errorsPerSecond = 0 } = {}) =>
         Math.abs(errorsPerSecond / requestsPerSecond - 0.5) < 0.1
-      return isHalf(web) && isHalf(items[0]) && ([web, nodes, items[0]] as const)
+      // Each node reports its own period, and a period may hold only the end of a slow request.
+      const isFlowing = nodes.slice(0, 2).every(({ requestsPerSecond }) => requestsPerSecond)
+      return isFlowing && isHalf(web) && isHalf(items[0]) && ([web, nodes, items[0]] as const)
     })
     t.ok(service?.latencyMs && service.latencyP95Ms && task?.latencyMs && task.memoryBytes)
     t.strictSame(
