@@ -9,9 +9,11 @@ import { eventually, freshDir, startPeer, type Teardown } from './support.js'
 t.setTimeout(600_000)
 
 const ada = { to: 'ada', amount: 1 }
+/** Calls wait a few election timeouts for a leader. On a busy machine, large commands make that too short with `quick`. */
+const timing = { tickMs: 20, electionTicks: 50 }
 
 async function start(t: Teardown, options: PeerOptions = {}, machine = new Ledger()) {
-  const peer = await startPeer(t, { ...options, machines: { ledger: machine, ...options.machines } })
+  const peer = await startPeer(t, { timing, ...options, machines: { ledger: machine, ...options.machines } })
   const ledger = await peer.replicate('ledger', machine)
   return { peer, machine, ledger, balance: () => ledger.read(() => machine.balances.get('ada')) }
 }
@@ -21,13 +23,11 @@ const checkpointed = (peer: Peer) =>
   eventually('a checkpoint', async () => (await peer.machines.list()).items.every(({ tailBytes }) => tailBytes < 100_000))
 
 t.test('managers, a worker and a client share one ledger, also when the leader stops', async (t) => {
-  // A call waits five election timeouts for a leader. With quick ones, an election on a busy machine can outlast that.
-  const timing = {}
-  const a = await start(t, { timing })
+  const a = await start(t)
   const [asManager, asWorker] = [await a.peer.invite('manager'), await a.peer.invite('worker')]
   const [b, c, worker] = await Promise.all([
-    start(t, { join: asManager, timing }),
-    start(t, { join: asManager, timing }),
+    start(t, { join: asManager }),
+    start(t, { join: asManager }),
     start(t, { join: asWorker }),
   ])
   await voters(a.peer, 3)
