@@ -306,10 +306,13 @@ t.test('clients connect through a peer at every moment of its demotion and promo
     }
   })
   try {
-    await first.nodes.demote(moved.id)
-    await eventually('it is a worker', async () => moved.role === 'worker')
-    await first.nodes.promote(moved.id)
-    await becomes(first, 'm1,m2,m3', ['leader', 'voter'])
+    // The critical moments are short, and the clients meet one in about every second round.
+    for (let round = 0; round < 5; round++) {
+      await first.nodes.demote(moved.id)
+      await eventually('it is a worker', async () => moved.role === 'worker')
+      await first.nodes.promote(moved.id)
+      await becomes(first, 'm1,m2,m3', ['leader', 'voter'])
+    }
   } finally {
     isMoving = false
     await Promise.all(visits)
