@@ -34,7 +34,7 @@ function beginsWith(bytes: Uint8Array, mark: readonly number[]): boolean {
   return mark.every((byte, index) => bytes[index] === byte)
 }
 
-/** Stack and env files begin with ASCII, so in UTF-16 every second byte at the start is 0. */
+/** Stack files, env files and programs begin with ASCII, so in UTF-16 every second byte at the start is 0. */
 function orderWithoutMark(bytes: Uint8Array): 'le' | 'be' | undefined {
   if (bytes.length < 4 || bytes.length % 2 === 1) return undefined
   const [first, second, third, fourth] = bytes
