@@ -1,11 +1,9 @@
 // Makes the published package: lib/ as a few files in dist/npm/, with the types that its entries refer to.
 // Importing fifty files instead of hundreds halves the cost of a start.
 // Also bundles the programs that benchmarks start by the hundred.
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
-import { dirname, join, relative } from 'node:path'
-import { build } from 'esbuild'
-import ts from 'typescript'
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join, relative } from 'node:path'
+import { build, transform } from 'esbuild'
 import { fewChunks } from './few-chunks.mjs'
 import { bundlePages } from './pages.mjs'
 
@@ -145,30 +143,23 @@ const requiring = {
   },
 }
 
+/** By path, each source without its comments. Most are in several bundles. */
+const bare = new Map()
+
 /** esbuild keeps comments inside classes. They would be a twelfth of the package, and the declarations have them already. */
 const withoutComments = {
   name: 'without comments',
-  setup({ onLoad, initialOptions }) {
-    const root = initialOptions.absWorkingDir
-    const compilerOptions = {
-      target: ts.ScriptTarget.ES2023,
-      module: ts.ModuleKind.ESNext,
-      verbatimModuleSyntax: true,
-      removeComments: true,
-      inlineSourceMap: true,
-      inlineSources: true,
+  setup({ onLoad }) {
+    // Dropping white space drops the comments too, and the bundle is indented again.
+    const options = {
+      loader: 'ts',
+      minifyWhitespace: true,
+      sourcemap: 'inline',
+      tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
     }
-    // Kept between builds: each file is in several bundles, and most do not change from one build to the next.
-    onLoad({ filter: /\.ts$/ }, async ({ path }) => {
-      const kept = join(root, 'dist', '.bare', `${relative(root, path)}.js`)
-      const changedMs = Math.max(statSync(path).mtimeMs, statSync(import.meta.filename).mtimeMs)
-      const isFresh = (statSync(kept, { throwIfNoEntry: false })?.mtimeMs ?? 0) > changedMs
-      if (isFresh) return { contents: await readFile(kept, 'utf8'), loader: 'js' }
-      const contents = ts.transpileModule(await readFile(path, 'utf8'), { compilerOptions, fileName: path }).outputText
-      mkdirSync(dirname(kept), { recursive: true })
-      writeFileSync(`${kept}.${process.pid}`, contents)
-      renameSync(`${kept}.${process.pid}`, kept)
-      return { contents, loader: 'js' }
+    onLoad({ filter: /\.ts$/, namespace: 'file' }, async ({ path }) => {
+      if (!bare.has(path)) bare.set(path, await transform(readFileSync(path), { ...options, sourcefile: basename(path) }))
+      return { contents: bare.get(path).code, loader: 'js' }
     })
   },
 }
