@@ -12,6 +12,7 @@ const deciding = [
   'lib/peer/manager-part.ts',
   'lib/client/connect.ts',
   'lib/ingress/proxy/node-proxy.ts',
+  'lib/drivers/index.ts',
   'lib/compose/index.ts',
   'lib/raft/index.ts',
   'lib/raft/core/index.ts',

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { documents } from './documents.js'
+import { loadedBytes } from './support/loaded-bytes.js'
 
 /** The tests run the compiled modules one by one; this one looks at what is published: bundles of them. */
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -24,6 +25,33 @@ for (const [entry, target] of Object.entries(exports)) {
     t.equal(fileURLToPath(import.meta.resolve(name)), join(root, target.default))
   })
 }
+
+/** Kilobytes that each entry may load, about a tenth above its size. One misplaced chunk adds more; see scripts/few-chunks.mjs. */
+const loadedMax: Readonly<Record<string, number>> = {
+  '.': 2_200,
+  './raft': 440,
+  './raft/core': 90,
+  './drivers': 440,
+  './compose': 680,
+  './docker-api': 2_700,
+  './kubernetes': 500,
+  './queue': 1_040,
+  './node-cron': 720,
+  './socket.io': 790,
+  './express-session': 810,
+  './fastify-session': 730,
+  './express-rate-limit': 730,
+  './sim': 910,
+  './testing': 900,
+}
+
+t.test('no entry loads more than its bound', async (t) => {
+  for (const [entry, target] of Object.entries(exports)) {
+    if (typeof target === 'string') continue
+    const [loaded, most] = [Math.ceil(loadedBytes(join('skein', entry), root) / 1_000), loadedMax[entry] ?? 0]
+    t.ok(loaded > 0 && loaded <= most, `${entry} loads ${loaded} kB, and may load ${most}`)
+  }
+})
 
 t.test('the type declarations reference no file outside the package', async (t) => {
   const types = readdirSync(join(published, 'types'), { recursive: true, encoding: 'utf8' }).filter((file) =>
