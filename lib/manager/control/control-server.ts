@@ -81,7 +81,11 @@ export class ControlServer implements ControlCaller {
       if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })
       if (this.#world.isStopped()) throw this.#stopped(verb, lastError)
     }
-    const attempt = () => this.#route(verb, params, { ...head, deadlineMs: Math.max(1, endMs - clock.now()) })
+    let askedAtMs = 0
+    const attempt = () => {
+      askedAtMs = clock.now()
+      return this.#route(verb, params, { ...head, deadlineMs: Math.max(1, endMs - askedAtMs) })
+    }
     checkActive()
     return retry(attempt, async (error) => {
       const kind = retryClassOf(error)
@@ -91,6 +95,8 @@ export class ControlServer implements ControlCaller {
       if (error !== noLeader && retryClassOf(lastError) !== 'unknown') lastError = error
       // There was a leader until now, so the wait for the next leader starts here.
       if (kind === 'unknown') giveUpMs = Math.min(endMs, Math.max(giveUpMs, clock.now() + leaderWaitMs))
+      // The time for which a leader worked on the call before it stepped down was no wait for a leader.
+      if (isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) giveUpMs = Math.min(endMs, giveUpMs + clock.now() - askedAtMs)
       if (clock.now() >= giveUpMs) {
         if (isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
         throw withoutLeader(verb, this.#world.status().quorum, lastError)

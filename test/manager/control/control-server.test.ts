@@ -21,7 +21,7 @@ const noQuorum = fail('ERR_SKEIN_NO_QUORUM', { voters: 3, reachable: 1 })
 
 /** A follower with a stale local value and a scripted leader. Every wait completes at once and advances the clock. */
 function follower(
-  answers: readonly (() => unknown)[],
+  answers: readonly ((spend: (durationMs: number) => void) => unknown)[],
   leads: 'm2' | 'nobody' = 'm2',
   deadlinesMs: number[] = [],
   stopsAfter = Number.POSITIVE_INFINITY,
@@ -43,7 +43,9 @@ function follower(
     },
     forward: async (_to: string, _verb: string, _params: unknown, { deadlineMs }: CallHead) => {
       deadlinesMs.push(deadlineMs)
-      return answers[Math.min(asked++, answers.length - 1)]?.()
+      return answers[Math.min(asked++, answers.length - 1)]?.((durationMs) => {
+        nowMs += durationMs
+      })
     },
   }
   return new ControlServer(world as unknown as ControlWorld)
@@ -54,6 +56,16 @@ t.test('a follower waits for a slow leader until the caller’s deadline', async
   const server = follower([() => ({ version: 1 })], 'm2', given)
   await server.call('kv.put', put, { ...head, deadlineMs: 30_000 })
   t.same(given, [30_000])
+})
+
+t.test('a long call whose leader steps down goes on with the next leader', async (t) => {
+  const notLeader = fail('ERR_SKEIN_NOT_LEADER', { leader: undefined })
+  const late = (spend: (durationMs: number) => void): never => {
+    spend(2 * leaderWaitMs)
+    return notLeader()
+  }
+  t.equal(await follower([late, notLeader, () => 7]).call('kv.put', put, head), 7)
+  await t.rejects(follower([late]).call('kv.put', put, head), { code: 'ERR_SKEIN_NO_QUORUM' }, 'the deadline still holds')
 })
 
 t.test('a manager that stops during a write does not claim that the write failed', async (t) => {
