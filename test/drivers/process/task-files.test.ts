@@ -5,6 +5,7 @@ import {
   chownSync,
   existsSync,
   mkdirSync,
+  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -239,7 +240,9 @@ t.test(
   'files in memory that a start may not remove, as those of another user, do not keep it from the directory',
   { skip: !isTmpfs(sharedMemory) && 'no tmpfs' },
   async (t) => {
-    const dir = t.testdir()
+    // The other user may be unable to enter the clone, or the temporary directory.
+    const dir = mkdtempSync(join(sharedMemory, 'other-user-'))
+    t.teardown(() => rmSync(dir, { recursive: true }))
     await opened(t, dir).recover?.([])
     const [mark = ''] = readFileSync(join(dir, 'guard'), 'utf8').split('\n')
     const root = join(sharedMemory, `skein-${mark}`)
