@@ -9,7 +9,7 @@ import { replicationOver } from '../machines/index.js'
 import { OptionWarnings } from '../model/option-warnings.js'
 import { clusterOver } from './cluster.js'
 import { CallQueue } from './connection/call-queue.js'
-import { ClientLinks } from './connection/client-links.js'
+import { ClientLinks, type ClientNetwork } from './connection/client-links.js'
 import { LinkCaller } from './connection/link-caller.js'
 import { ManagerChoice } from './connection/manager-choice.js'
 import { PutGatherer } from './connection/put-gatherer.js'
@@ -41,6 +41,11 @@ export async function connect(
     readonly reread?: (() => Promise<string>) | undefined
   } = {},
 ): Promise<Client> {
+  return await connectOver({ clock: systemClock }, url, o)
+}
+
+/** Like `connect`, over a custom network. @internal */
+export async function connectOver(network: ClientNetwork, url: string, o: Parameters<typeof connect>[1] = {}): Promise<Client> {
   refuseUnknown('connect', o, ['signal', 'discover', 'logger', 'reread'], sharedOptions)
   if (typeof url !== 'string') throw invalidOption('url', `connect: expected a join string, got ${typeof url}`, undefined)
   if (o.logger !== undefined && !isLogger(o.logger)) throw invalidOption('logger', `connect: logger: ${loggerWords}`, undefined)
@@ -48,12 +53,13 @@ export async function connect(
     throw invalidOption('reread', 'connect: reread: expected a function that resolves with a URL', undefined)
   const logger = o.logger === undefined ? stderrLogger() : guarded(o.logger)
   new OptionWarnings(logger).flag('connect', 'discover', o.discover, 'only the managers in the URL are used')
-  const links = new ClientLinks(url, o.reread)
+  const { clock } = network
+  const links = new ClientLinks(network, url, o.reread)
   const choice = new ManagerChoice(links)
-  const linked = new LinkCaller({ clock: systemClock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
-  const caller = new CallQueue(new PutGatherer(linked, systemClock), systemClock)
+  const linked = new LinkCaller({ clock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
+  const caller = new CallQueue(new PutGatherer(linked, clock), clock)
   const self = { node: `client-${makeId(systemRandom)}` }
-  const holder = { caller, clock: systemClock, random: systemRandom, logger, self: () => self }
+  const holder = { caller, clock, random: systemRandom, logger, self: () => self }
   const coordinator = new Coordinator(holder)
   const namespaces = new NamespaceApis(holder)
   const stop = (): Promise<void> => {
@@ -68,11 +74,11 @@ export async function connect(
     throw error
   }
   if (o.discover === true) void links.discoverManagers()
-  const cluster = clusterOver(caller, systemClock, (head) => coordinator.processLease(head), logger)
+  const cluster = clusterOver(caller, clock, (head) => coordinator.processLease(head), logger)
   return {
     ...cluster,
     ...coordinator.api,
-    ...replicationOver({ caller, clock: systemClock }, logger),
+    ...replicationOver({ caller, clock }, logger),
     namespace: namespaces.get,
     stop,
     [Symbol.asyncDispose]: stop,

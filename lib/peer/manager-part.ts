@@ -13,6 +13,7 @@ import type { OwnMachines } from '../machines/index.js'
 import { Manager } from '../manager/index.js'
 import type { UsageSources } from '../manager/usage/usage-watch.js'
 import { levelOf } from '../model/level.js'
+import type { Triage } from '../overlay/swim/index.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import { keyFile, noRecords } from '../security/index.js'
 import type { Storage } from '../storage/index.js'
@@ -27,6 +28,9 @@ import type { PeerMembership } from './membership/peer-membership.js'
 import type { ResolvedPeerOptions } from './options.js'
 import { engineSender, managerCalls, proxyAsker } from './rpc/manager-calls.js'
 
+/** A live host answers a connection attempt within this time. */
+const dialMs = 1_000
+
 export interface ManagerPartWorld {
   readonly options: ResolvedPeerOptions
   readonly dir: StateDir | undefined
@@ -37,6 +41,7 @@ export interface ManagerPartWorld {
   readonly membership: PeerMembership
   readonly startupWatch: StartupWatch
   readonly clock: Clock
+  readonly triage: Triage
   readonly machines: OwnMachines
   self(): StoredIdentity
   /** Records that this manager has taken part in Raft. From then on a missing log is an error. */
@@ -115,7 +120,8 @@ export class ManagerPart {
       askShelf: world.askShelf,
       usage: world.usage,
       machines: world.machines,
-      ...managerCalls(pool),
+      ...managerCalls(pool, clock),
+      dial: (address) => world.triage(address, dialMs),
       askProxy: proxyAsker(pool, clock, node, world.ingress),
       acme: options.acme,
       sendToEngine: engineSender(pool, clock, node, options.drivers),
@@ -179,7 +185,7 @@ export class ManagerPart {
       random: systemRandom,
       signal: AbortSignal.any([waiting.signal, this.#stopping.signal]),
       pool,
-      forward: managerCalls(pool).forward,
+      forward: managerCalls(pool, clock).forward,
       known: unheard,
     }).then((error) => error && startupWatch.fail(error))
     try {

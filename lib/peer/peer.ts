@@ -19,7 +19,6 @@ import { Coordinator } from '../coordination/index.js'
 import { replicationOver } from '../machines/index.js'
 import { Gate } from '../manager/control/gate.js'
 import type { NodeRole } from '../model/node.js'
-import { tcpTriage } from '../overlay/swim/index.js'
 import { AppEvents, warnIfUnknown } from './app-events.js'
 import { OwnDirectory } from './directory/data-directory.js'
 import { EventSources } from './event-sources.js'
@@ -136,7 +135,7 @@ class RunningPeer implements Peer {
       self: () => this.#state.known(),
       mayLead: () => this.#state.usableManager !== undefined,
       detour: () => (this.#state.usableManager === undefined ? undefined : relay),
-      isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), network.triage ?? tcpTriage(clock)),
+      isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), this.#state.triage),
     }
     this.#coordinator = new Coordinator(holder)
     this.#namespaces = new NamespaceApis({ ...holder, machines: this.#state.machines })

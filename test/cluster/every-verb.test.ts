@@ -76,7 +76,7 @@ async function keyOf(role: KeyRole, namespace: string | undefined): Promise<stri
 }
 
 function callerOf(key: string): LinkCaller {
-  const links = new ClientLinks(key)
+  const links = new ClientLinks({ clock: systemClock }, key)
   t.teardown(() => links.stop())
   return new LinkCaller({ clock: systemClock, random: systemRandom, choice: new ManagerChoice(links), stopping: links.stopping })
 }

@@ -1,8 +1,9 @@
 import { abortable } from '../../base/abort.js'
+import type { Clock } from '../../base/clock.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
-import { systemClock, systemLookup, systemRandom } from '../../base/system.js'
-import { type DialOptions, evidenceOf, type Link, type LinkPool } from '../../overlay/transport/index.js'
+import { systemLookup, systemRandom } from '../../base/system.js'
+import { type DialOptions, evidenceOf, type Link, type LinkPool, type Transport } from '../../overlay/transport/index.js'
 import {
   Credentials,
   credentialsOfKey,
@@ -41,8 +42,16 @@ interface Target {
 
 type Dial = DialOptions & { readonly deadlineMs: number }
 
+/** A client's clock and network. */
+export interface ClientNetwork {
+  readonly clock: Clock
+  /** Default: WebSocket. */
+  readonly transport?: Transport
+}
+
 /** Manages a client's links to the addresses in its URL. */
 export class ClientLinks implements ManagersInReach {
+  readonly #clock: Clock
   #url: string
   readonly #reread: (() => Promise<string>) | undefined
   #target: Target
@@ -59,13 +68,14 @@ export class ClientLinks implements ManagersInReach {
   #ended: unknown
 
   /** @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING */
-  constructor(url: string, reread?: () => Promise<string>) {
+  constructor({ clock, transport }: ClientNetwork, url: string, reread?: () => Promise<string>) {
+    this.#clock = clock
     this.#url = url
     this.#reread = reread
-    this.#target = targetOf(url)
+    this.#target = targetOf(url, clock)
     const { addresses, credentials } = this.#target
-    this.#seeds = new Seeds(addresses, systemLookup, systemClock)
-    this.#pool = clientPool(credentials, { clock: systemClock, random: systemRandom })
+    this.#seeds = new Seeds(addresses, systemLookup, clock)
+    this.#pool = clientPool(credentials, { clock, random: systemRandom, transport })
   }
 
   /** Aborts when the client stops. */
@@ -76,7 +86,7 @@ export class ClientLinks implements ManagersInReach {
   async any(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link> {
     if (this.#current?.isUp === true) return this.#current
     const over = new AbortController()
-    const late = pause(systemClock, deadlineMs, over.signal).then(() => {
+    const late = pause(this.#clock, deadlineMs, over.signal).then(() => {
       throw this.#unreachable(`within ${Math.round(deadlineMs)} ms`)
     })
     try {
@@ -111,7 +121,7 @@ export class ClientLinks implements ManagersInReach {
     while (!this.stopping.aborted) {
       const named = this.#current?.isUp === true ? await managersAsOf(this.#current) : []
       if (named.length > 0) this.#discovered = named.slice(0, knownMax)
-      await pause(systemClock, discoverEveryMs, this.stopping)
+      await pause(this.#clock, discoverEveryMs, this.stopping)
     }
   }
 
@@ -136,13 +146,13 @@ export class ClientLinks implements ManagersInReach {
   async #renew(): Promise<void> {
     const url = await this.#reread?.().catch(() => undefined) // the peer is away, and other managers may accept the last key
     if (url === undefined || url === this.#url) return
-    const next = targetOf(url)
+    const next = targetOf(url, this.#clock)
     // The pool holds the first credentials.
     const { credentials } = this.#target
     credentials.replace(next.credentials.state)
     this.#url = url
     this.#target = { ...next, credentials }
-    this.#seeds = new Seeds(next.addresses, systemLookup, systemClock)
+    this.#seeds = new Seeds(next.addresses, systemLookup, this.#clock)
   }
 
   async #dialNext(deadlineMs: number): Promise<Link> {
@@ -177,7 +187,7 @@ export class ClientLinks implements ManagersInReach {
       }
     }
     if (this.#target.credentials.role === 'key' && deadlineMs < patientMs && isOneOf(last, ofLaggingManager)) {
-      await pause(systemClock, catchUpMs, signal)
+      await pause(this.#clock, catchUpMs, signal)
       mayAnswerYet = true
     }
     if (mayAnswerYet && deadlineMs < patientMs && !signal.aborted && (workers.length === 0 || this.#needsManager)) {
@@ -196,7 +206,7 @@ export class ClientLinks implements ManagersInReach {
 
   async #dialOne(address: string, how: Dial): Promise<Link> {
     const { token, credentials } = this.#target
-    if (token !== undefined && !isFresh(credentials)) await this.#certify(token, address, how)
+    if (token !== undefined && !isFresh(credentials, this.#clock)) await this.#certify(token, address, how)
     return await this.#pool.dial(address, how)
   }
 
@@ -237,8 +247,8 @@ export class ClientLinks implements ManagersInReach {
   }
 }
 
-function targetOf(url: string): Target {
-  const wallMs = (): number => systemClock.wallMs()
+function targetOf(url: string, clock: Clock): Target {
+  const wallMs = (): number => clock.wallMs()
   if (isKeyString(url)) {
     const { own, trust, addresses } = parseKeyString(url)
     return { addresses, credentials: new Credentials({ own, trust }, wallMs), token: undefined }
@@ -253,8 +263,8 @@ function targetOf(url: string): Target {
 }
 
 /** True if at least half of the certificate's lifetime remains, so it will not expire soon after a link opens. */
-function isFresh({ certificate }: Credentials): boolean {
-  return certificate !== undefined && systemClock.wallMs() < (certificate.notBeforeMs + certificate.notAfterMs) / 2
+function isFresh({ certificate }: Credentials, clock: Clock): boolean {
+  return certificate !== undefined && clock.wallMs() < (certificate.notBeforeMs + certificate.notAfterMs) / 2
 }
 
 function closeAll(links: readonly Link[]): void {

@@ -23,7 +23,7 @@ interface Pending {
 }
 
 /** What TLS would have proved of both ends. */
-type Shown = Pick<Connection, 'certificate' | 'shown' | 'binding'>
+type Shown = Pick<Connection, 'certificate' | 'shown' | 'binding' | 'serverName'>
 
 /**
  * An in-process network. Hosts are named by the host part of their addresses. A cut behaves like TCP over a dead path: data waits
@@ -75,6 +75,10 @@ export class Switchboard {
       }
     }
     for (const connection of [...this.#connections]) if (connection.host === name) connection.destroy()
+  }
+
+  isListening(address: string): boolean {
+    return this.#listeners.has(address)
   }
 
   isCut(a: string, b: string): boolean {
@@ -129,10 +133,11 @@ export class Switchboard {
   }
 
   #connect(from: string, to: string, address: string, credentials: Credentials, listener: MemoryListener): Connection {
+    const { serverName } = credentials
     const binding = randomBytes(bindingBytes)
     const [here, there] = [credentials.certificate?.der, listener.credentials.certificate?.der]
     const dialled = new MemoryConnection(this, from, address, { certificate: there, shown: here, binding })
-    const accepted = new MemoryConnection(this, to, `${from}:0`, { certificate: here, shown: there, binding })
+    const accepted = new MemoryConnection(this, to, `${from}:0`, { certificate: here, shown: there, binding, serverName })
     dialled.join(accepted)
     accepted.join(dialled)
     this.#connections.add(dialled).add(accepted)
@@ -174,6 +179,7 @@ class MemoryConnection implements Connection {
   readonly certificate: Uint8Array | undefined
   readonly shown: Uint8Array | undefined
   readonly binding: Uint8Array
+  readonly serverName: string | undefined
   readonly ended: Promise<void>
   readonly #switchboard: Switchboard
   #other!: MemoryConnection
@@ -187,10 +193,11 @@ class MemoryConnection implements Connection {
   #ended: ConnectionEnd | undefined
   bufferedBytes = 0
 
-  constructor(switchboard: Switchboard, host: string, remote: string, { certificate, shown, binding }: Shown) {
+  constructor(switchboard: Switchboard, host: string, remote: string, { certificate, shown, binding, serverName }: Shown) {
     this.certificate = certificate
     this.shown = shown
     this.binding = binding
+    this.serverName = serverName
     this.#switchboard = switchboard
     this.host = host
     this.remote = remote

@@ -9,7 +9,7 @@ import type { Logger } from '../../base/logger.js'
 import { below, type Random } from '../../base/random.js'
 import { clientPool } from '../../client/connection/client-pool.js'
 import type { Seeds } from '../../client/connection/seeds.js'
-import type { LinkPool } from '../../overlay/transport/index.js'
+import type { LinkPool, Transport } from '../../overlay/transport/index.js'
 import {
   Credentials,
   type CredentialsState,
@@ -53,6 +53,8 @@ export interface MeetingWorld {
   readonly memory: Uint8Array | undefined
   /** Durable when it resolves. */
   save(memory: Uint8Array): Promise<void>
+  /** Default: WebSocket. */
+  readonly transport?: Transport | undefined
   readonly clock: Clock
   /** Must not be guessable. */
   readonly random: Random
@@ -87,7 +89,7 @@ export class Meeting {
   #nextRound: Deferred<void> = deferred()
 
   constructor(world: MeetingWorld) {
-    const { token, self, expect, random, clock, memory } = world
+    const { token, self, expect, random, clock, transport, memory } = world
     this.#world = world
     const { id, name, address } = self
     const kept = memory && readMemory(token.root, memory)
@@ -95,7 +97,7 @@ export class Meeting {
     this.#people.set(id, self)
     this.#obstacles = new FoundingObstacles(name, expect)
     const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())
-    this.#pool = clientPool(credentials, { clock, random })
+    this.#pool = clientPool(credentials, { clock, random, transport })
   }
 
   /** A log line that lists present and missing participants, with reasons. */

@@ -6,7 +6,7 @@ import { joinCluster } from '../../client/connection/join-requests.js'
 import { type Lookup, Seeds } from '../../client/connection/seeds.js'
 import type { Founding } from '../../manager/index.js'
 import type { Availability } from '../../model/node.js'
-import type { LinkPool } from '../../overlay/transport/index.js'
+import type { LinkPool, Transport } from '../../overlay/transport/index.js'
 import { type Invitation, trustOf, trustOfToken } from '../../security/index.js'
 import type { StoredIdentity } from '../directory/state-dir.js'
 import { type Beginning, type MeetAnswer, readDecided } from '../founding/founding-messages.js'
@@ -25,6 +25,7 @@ export interface ComingInWorld {
   readonly isEphemeral: boolean
   readonly own: OwnKeys
   readonly pool: LinkPool
+  readonly transport: Transport | undefined
   readonly lookup: Lookup
   readonly startupWatch: StartupWatch
   readonly clock: Clock
@@ -78,6 +79,7 @@ export class ComingIn {
       seeds: new Seeds(addresses, world.lookup, clock),
       memory: own.meeting,
       save: (memory) => own.keepMeeting(memory),
+      transport: world.transport,
       clock,
       random,
       logger,

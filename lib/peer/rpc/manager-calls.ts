@@ -1,22 +1,18 @@
-/** A manager's outgoing calls to other peers, and its TCP probes. */
+/** A manager's outgoing calls to other peers. */
 
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
-import { systemClock } from '../../base/system.js'
 import { methodOf } from '../../contract/authorize.js'
 import { callEnvelope, channelOf, streamEnvelope } from '../../contract/envelope.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
 import type { Ingress } from '../../ingress/index.js'
 import type { ManagerOptions } from '../../manager/index.js'
-import { tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { callEngine } from './engine-calls.js'
 
-type Calls = Pick<ManagerOptions, 'remoteLogs' | 'forward' | 'forwardStream' | 'dial'>
-/** A live host answers a connection attempt within this time. */
-const dialMs = 1_000
+type Calls = Pick<ManagerOptions, 'remoteLogs' | 'forward' | 'forwardStream'>
 /** How long to wait for a link to a worker. Its standby link moves to a new leader within a second. */
 const linkWithinMs = 1_500
 /** A line has at most six fields. */
@@ -31,10 +27,8 @@ const lineSchema = v.object({
   mark: v.exactOptional(v.picklist(['begin', 'full', 'late'])),
 })
 
-export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | 'observe'>, clock: Clock = systemClock): Calls {
-  const triage = tcpTriage(clock)
+export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | 'observe'>, clock: Clock): Calls {
   return {
-    dial: (address) => triage(address, dialMs),
     async *remoteLogs(to, task, request, signal) {
       await linked(pool, clock, to, signal)
       for await (const line of pool.stream(to, 'agent.logs', { task, request }, { signal, itemValuesMax: lineValuesMax }))

@@ -63,6 +63,7 @@ export async function enterCluster(peer: PeerState): Promise<void> {
     isEphemeral: peer.dir === undefined,
     own: peer.ownKeys(),
     pool: peer.thePool(),
+    transport: peer.network.transport,
     lookup: systemLookup,
     startupWatch: peer.startupWatch as StartupWatch,
     clock: peer.clock,

@@ -8,7 +8,6 @@ import { headOf } from '../../contract/call-options.js'
 import type { ControlCaller } from '../../contract/control.js'
 import { Ingress } from '../../ingress/index.js'
 import type { Gate } from '../../manager/control/gate.js'
-import { tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Identity } from '../../security/index.js'
 import { namedAddress } from '../address/choose-address.js'
@@ -137,7 +136,7 @@ export async function startMembership(peer: PeerState): Promise<void> {
     address,
     pool,
     datagrams: peer.datagrams,
-    triage: peer.network.triage ?? tcpTriage(peer.clock),
+    triage: peer.triage,
     clock: peer.clock,
     random: systemRandom,
     logger,

@@ -11,6 +11,7 @@ import type { Ingress } from '../../ingress/index.js'
 import { OwnMachines } from '../../machines/index.js'
 import type { Manager } from '../../manager/index.js'
 import type { DatagramLane } from '../../overlay/datagram/index.js'
+import { type Triage, tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import type { OwnDirectory } from '../directory/data-directory.js'
 import { OwnIdentity } from '../directory/identity-file.js'
@@ -38,6 +39,7 @@ export class PeerState {
   readonly clock: Clock
   /** For the parts whose periodic checks may share a timer. */
   readonly chores: Clock
+  readonly triage: Triage
   readonly stopping = new AbortController()
   /** Aborts once the start has opened the manager, if this peer is one. */
   readonly rolesBegun = new AbortController()
@@ -78,6 +80,7 @@ export class PeerState {
     )
     this.clock = network.clock ?? systemClock
     this.chores = choreClock(this.clock)
+    this.triage = network.triage ?? tcpTriage(this.clock)
     this.bulk = new PeerBulk({
       clock: this.clock,
       self: () => ({ node: this.id, address: this.known().address }),

@@ -50,6 +50,7 @@ export async function startRoles(peer: PeerState, coordinator: Coordinator, even
         membership,
         startupWatch,
         clock: peer.clock,
+        triage: peer.triage,
         machines: peer.machines,
         self: () => peer.known(),
         tookPart: () => tookPart(peer),
