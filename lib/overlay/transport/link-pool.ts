@@ -255,7 +255,7 @@ export class LinkPool implements AsyncDisposable {
     this.#keepers.delete(node)
     this.#stuck.forget(node)
     this.#bulk.closeIdle(node, 'forgotten')
-    if (this.#waiting.has(node)) this.#failWaiters(node, unreachable(node))
+    if (this.#waiting.has(node)) this.#failWaiters(node, noLinkTo(node))
   }
 
   /** Closes the link after `unusedMs` without calls, unless it is wanted again by then. */
@@ -553,7 +553,7 @@ export class LinkPool implements AsyncDisposable {
   /** @throws {SkeinError} ERR_SKEIN_UNREACHABLE: the peer is not kept */
   #addressOf(node: string): string {
     const address = this.#keepers.get(node)?.address
-    if (address === undefined) throw unreachable(node)
+    if (address === undefined) throw noLinkTo(node)
     return address
   }
 
@@ -561,14 +561,14 @@ export class LinkPool implements AsyncDisposable {
     if (this.#stopping) throw stopped()
     const link = this.#links.get(node)
     if (link !== undefined) return link
-    if (!this.#keepers.has(node)) throw unreachable(node)
+    if (!this.#keepers.has(node)) throw noLinkTo(node)
     const waiters = this.#waiting.get(node) ?? new Set()
     if (waiters.size >= waitersMax)
       throw new SkeinError('ERR_SKEIN_BUSY', `${waitersMax} calls wait for a link to ${node}`, { limit: 'waiting calls' })
     const waiter = deferred<Link>()
     waiters.add(waiter)
     this.#waiting.set(node, waiters)
-    const cancel = afterFairly(this.#options.clock, deadlineMs, () => waiter.reject(unreachable(node)))
+    const cancel = afterFairly(this.#options.clock, deadlineMs, () => waiter.reject(noLinkTo(node)))
     try {
       return await (signal === undefined ? waiter.promise : abortable(waiter.promise, signal, `call to ${node}`))
     } finally {
@@ -617,6 +617,6 @@ function abortedDial(address: string, signal: AbortSignal | undefined): SkeinErr
   return new SkeinError('ERR_SKEIN_ABORTED', `dial ${address}: aborted`, { what: 'dial' }, { cause: signal?.reason })
 }
 
-function unreachable(node: string): SkeinError {
+export function noLinkTo(node: string): SkeinError {
   return new SkeinError('ERR_SKEIN_UNREACHABLE', `there is no link to ${node}`, { address: node })
 }

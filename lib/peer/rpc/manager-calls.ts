@@ -9,7 +9,7 @@ import { callEnvelope, channelOf, streamEnvelope } from '../../contract/envelope
 import type { RuntimeDriver } from '../../drivers/driver.js'
 import type { Ingress } from '../../ingress/index.js'
 import type { ManagerOptions } from '../../manager/index.js'
-import type { LinkPool } from '../../overlay/transport/index.js'
+import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
 import { callEngine } from './engine-calls.js'
 
 type Calls = Pick<ManagerOptions, 'remoteLogs' | 'forward' | 'forwardStream'>
@@ -72,7 +72,10 @@ function readLogLine(value: unknown): v.InferOutput<typeof lineSchema> {
   throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', `a line of agent.logs: ${issues[0].message}`, { path: 'agent.logs' })
 }
 
-/** Waits up to `linkWithinMs` for a link to `node`. If none comes up, the following call reports the error. */
+/**
+ * Waits up to `linkWithinMs` for a link to `node`. The pool alone would wait for a dead manager until the call's deadline.
+ * @throws {SkeinError} ERR_SKEIN_UNREACHABLE
+ */
 export async function linked(
   pool: Pick<LinkPool, 'link' | 'observe'>,
   clock: Clock,
@@ -92,4 +95,5 @@ export async function linked(
   await over.promise
   signal?.removeEventListener('abort', onAbort)
   for (const act of undo) act()
+  if (pool.link(node) === undefined) throw noLinkTo(node)
 }

@@ -26,9 +26,9 @@ export function offerShelf(bulk: Bulk, shelf: Shelf): void {
 export function shelfAsker(self: string, shelf: Shelf, pool: LinkPool, clock: Clock): AskShelf {
   return async (node, request, signal) => {
     if (node === self) return await shelf.answer(request, signal)
-    await linked(pool, clock, node, signal)
     const deadlineMs = request.type === 'copy' || request.type === 'verify' ? timerMaxMs : briefMs
     try {
+      await linked(pool, clock, node, signal)
       return read(shelfAnswerSchema, await pool.call(node, 'agent.shelf', request, { signal, deadlineMs }))
     } catch (error) {
       throw asBroken(error)
