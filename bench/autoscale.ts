@@ -6,7 +6,7 @@ import { clientUrl, fetchText, until } from '../lib/cli/demo/observe.js'
 import { type Cluster, connect } from '../lib/index.js'
 import { hpaScaler, lacksTrace, readArrivals, replay, skeinScaler } from '../test/orchestrator/autoscale/arrivals.js'
 import { openFleet } from '../test/support/fleet.js'
-import { unusedPort } from '../test/support/reach.js'
+import { freePort } from '../test/support/ports.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, timesRival, toTell } from './report.js'
 
 const program = `require('http').createServer((_, response) => response.end('ok')).listen(process.env.PORT, () => console.log('up'))`
@@ -19,7 +19,7 @@ async function deploy(
   name: string,
   autoscale: { min: number; max: number; requestsPerSecond?: number },
 ): Promise<string> {
-  const port = { published: await unusedPort(), address: '127.0.45.1' }
+  const port = { published: await freePort(), address: '127.0.45.1' }
   const spec = { name, task, ports: [port], placement: { constraints: ['node.role == worker'] }, update: { monitorMs: 200 } }
   await cluster.services.create({ ...spec, autoscale: { ...autoscale, downAfterMs: 1_000 } }, { wait: true })
   return `http://${port.address}:${port.published}/`
@@ -61,7 +61,7 @@ async function measureGrowth(cluster: Cluster): Promise<readonly Row[]> {
 
 /** From the spawn to the first answer, without skein. */
 async function ownStartMs(): Promise<number> {
-  const [port, fromMs] = [await unusedPort(), performance.now()]
+  const [port, fromMs] = [await freePort(), performance.now()]
   const child = spawn(process.execPath, task.command.slice(1), {
     env: { PORT: String(port) },
     stdio: ['ignore', 'pipe', 'inherit'],

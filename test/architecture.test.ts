@@ -119,7 +119,8 @@ function folderOf(file: string): string {
 }
 
 function importsOf(file: string): Import[] {
-  const source = ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.ES2022, true)
+  const options = { languageVersion: ts.ScriptTarget.ES2022, jsDocParsingMode: ts.JSDocParsingMode.ParseNone }
+  const source = ts.createSourceFile(file, readFileSync(file, 'utf8'), options)
   const found: Import[] = []
   const visit = (node: ts.Node): void => {
     const specifier =
@@ -130,7 +131,7 @@ function importsOf(file: string): Import[] {
           : undefined
     if (specifier !== undefined && ts.isStringLiteral(specifier) && specifier.text.startsWith('.')) {
       const target = normalize(join(dirname(file), specifier.text.replace(/\.js$/, '.ts')))
-      const { line } = source.getLineAndCharacterOfPosition(node.getStart())
+      const { line } = source.getLineAndCharacterOfPosition(node.getStart(source))
       found.push({ typeOnly: isTypeOnly(node), from: relative(lib, file), to: relative(lib, target), line: line + 1 })
     }
     ts.forEachChild(node, visit)

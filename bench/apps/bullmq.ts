@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setImmediate } from 'node:timers/promises'
-import { freePorts } from '../../test/cluster/support.js'
+import { freePorts } from '../../test/support/ports.js'
 import { inFlight, type QueueTarget, sample } from './queue-loads.js'
 
 /** The parts that are used. The package's own declarations would slow down every type check. */

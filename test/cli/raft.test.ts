@@ -18,7 +18,7 @@ function freshDir(t: Test): string {
 /** A manager that has written a key and is stopped. */
 async function stoppedManager(t: Test): Promise<string> {
   const dir = freshDir(t)
-  const peer = await createPeer({ dir, timing: { tickMs: 20, electionTicks: 10 } })
+  const peer = await createPeer({ dir })
   t.teardown(() => peer.stop())
   await peer.kv.put('colour', 'a secret hue')
   await peer.stop()
@@ -73,7 +73,7 @@ t.test('raft dump prints each record, hides values, and takes a range', async (t
 
 t.test('a directory in use, one without a log, and one that is not there are refused', async (t) => {
   const dir = freshDir(t)
-  const peer = await createPeer({ dir, timing: { tickMs: 20, electionTicks: 10 } })
+  const peer = await createPeer({ dir })
   t.teardown(() => peer.stop())
   for (const command of ['verify', 'dump']) {
     const world = fakeWorld()
@@ -124,7 +124,7 @@ t.test('raft recover says what it would do, does it with --yes, and refuses when
   t.equal(await run(done, `raft recover ${dir} --yes --format json`), 0, done.err())
   t.match(JSON.parse(done.out()), { state: 'done', removed: [77], becomesCommitted: [{ change: 'v77' }] })
 
-  const peer = await createPeer({ dir, timing: { tickMs: 20, electionTicks: 10 } })
+  const peer = await createPeer({ dir })
   t.teardown(() => peer.stop())
   t.equal(Buffer.from((await peer.kv.get('colour'))?.value ?? '').toString(), 'a secret hue')
   t.equal(peer.status().quorum.voters, 1)

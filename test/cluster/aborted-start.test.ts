@@ -1,6 +1,6 @@
 import t from 'tap'
-import { createPeer, isSkeinError, type PeerOptions } from '../../lib/index.js'
-import { eventually, freshDir, quick } from './support.js'
+import { isSkeinError, type PeerOptions } from '../../lib/index.js'
+import { createPeer, eventually, freshDir } from './support.js'
 
 /** What keeps this process alive besides tap: ports and timers. */
 function held(): number {
@@ -9,8 +9,8 @@ function held(): number {
 
 t.test('a start aborted at any moment rejects and leaves no port or timer behind', { timeout: 120_000 }, async (t) => {
   const dir = freshDir(t)
-  const manager = await createPeer({ name: 'm1', timing: quick })
-  const worker = await createPeer({ name: 'w1', dir, timing: quick, join: await manager.invite('worker') })
+  const manager = await createPeer({ name: 'm1' })
+  const worker = await createPeer({ name: 'w1', dir, join: await manager.invite('worker') })
   await worker.stop()
   await manager.stop()
   const starts: readonly PeerOptions[] = [{ dir }, { name: 'alone' }, { name: 'alone', dir: freshDir(t) }]
@@ -20,7 +20,7 @@ t.test('a start aborted at any moment rejects and leaves no port or timer behind
   for (const options of starts) {
     for (const delayMs of [0, 4, 8, 15, 30, 60, 120]) {
       const over = new AbortController()
-      const start = createPeer({ ...options, timing: quick, signal: over.signal })
+      const start = createPeer({ ...options, signal: over.signal })
       setTimeout(() => over.abort(), delayMs) // the moment that is tested
       await start.then(
         (peer) => peer.stop(), // the start finished before the abort

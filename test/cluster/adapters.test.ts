@@ -5,14 +5,14 @@ import { rateLimitStore } from '../../lib/adapters/express-rate-limit.js'
 import { sessionStore } from '../../lib/adapters/express-session.js'
 import { createAdapter } from '../../lib/adapters/socket-io/index.js'
 import type { Peer } from '../../lib/index.js'
+import { patienceMs } from '../support/eventually.js'
 import { limitedApp, testRateLimit } from './adapters/rate-limit.js'
 import { handlerOf, sessionApps, testSessionIds, testSessions, visit } from './adapters/sessions.js'
 import { ask, socketServer, testSocketIo } from './adapters/socket-io.js'
-import { eventually, patienceMs, startPeer } from './support.js'
+import { eventually, startPeer } from './support.js'
 
 t.setTimeout(240_000)
-const timing = { tickMs: 100, electionTicks: 30 }
-const manager = await startPeer(t, { name: 'm', listen: '127.0.0.1:0', timing })
+const manager = await startPeer(t, { name: 'm', listen: '127.0.0.1:0' })
 const worker = async (name: string) => await startPeer(t, { name, join: await manager.invite('worker') })
 const members = [manager, await worker('a'), await worker('b')] as const
 const slow = { timeout: 2 * patienceMs }

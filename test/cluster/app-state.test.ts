@@ -8,12 +8,11 @@ import t from 'tap'
 import { type Cluster, connect, type KeyChange, type Peer, type PeerEvents } from '../../lib/index.js'
 import { eventually, startPeer } from './support.js'
 
-const timing = { tickMs: 100, electionTicks: 20 }
-const m1 = await startPeer(t, { name: 'm1', timing })
-const m2 = await startPeer(t, { name: 'm2', timing, join: await m1.invite('manager') })
-const m3 = await startPeer(t, { name: 'm3', timing, join: await m1.invite('manager') })
+const m1 = await startPeer(t, { name: 'm1' })
+const m2 = await startPeer(t, { name: 'm2', join: await m1.invite('manager') })
+const m3 = await startPeer(t, { name: 'm3', join: await m1.invite('manager') })
 const [managerUrl, workerUrl] = [await m1.invite('manager'), await m1.invite('worker')]
-const worker = await startPeer(t, { name: 'w1', timing, join: workerUrl })
+const worker = await startPeer(t, { name: 'w1', join: workerUrl })
 const [operator, app] = [await connect(managerUrl), await connect(workerUrl)]
 t.teardown(() => Promise.all([operator.stop(), app.stop()]))
 

@@ -8,7 +8,8 @@ import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { connect, createPeer } from '../../lib/index.js'
 import { fakeWorld, run } from '../cli/fake-world.js'
 import { eventually } from '../support/engine.js'
-import { ask, echoTask, exchange, greet, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { ask, echoTask, exchange, greet } from '../support/reach.js'
 import { get } from '../support/web.js'
 
 if (process.platform !== 'linux') {
@@ -19,7 +20,7 @@ t.setTimeout(600_000)
 const slow = { timeout: 300_000 }
 const dir = mkdtempSync(join(tmpdir(), 'skein-autoscale-'))
 const [near, far] = ['127.0.43.1', '127.0.43.2'] as const
-const shared = { httpPort: await unusedPort(), httpsPort: await unusedPort(), logger: silentLogger }
+const shared = { httpPort: await freePort(), httpsPort: await freePort(), logger: silentLogger }
 const a = await createPeer({ ...shared, name: 'a', listen: `${near}:0`, dir: join(dir, 'a') })
 const b = await createPeer({ ...shared, name: 'b', listen: `${far}:0`, join: await a.invite('worker') })
 t.teardown(async () => {
@@ -76,7 +77,7 @@ services:
 })
 
 t.test('a connection wakes a service, and keeps it awake while it is open', slow, async (t) => {
-  const published = await unusedPort()
+  const published = await freePort()
   const spec = { task: echoTask, autoscale: sleepy, ...quickly }
   // Only tasks on a network have endpoints, which show when their node drains them.
   await a.networks.create({ name: 'back' })

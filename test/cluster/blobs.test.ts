@@ -36,7 +36,7 @@ async function startNode(t: Teardown, name: string, options: PeerOptions = {}) {
     },
   }
   const dir = options.dir ?? freshDir(t)
-  const peer = await startPeer(t, { name, dir, drivers: [driver], timing: { tickMs: 50, electionTicks: 20 }, ...options })
+  const peer = await startPeer(t, { name, dir, drivers: [driver], ...options })
   const shelf = join(dir, 'blobs')
   const copies = () =>
     (existsSync(shelf) ? readdirSync(shelf) : []).filter((each) => each.length === 64).map((each) => join(shelf, each))

@@ -5,8 +5,7 @@ import { connect } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(600_000)
-const timing = { tickMs: 100, electionTicks: 10 }
-const leader = await startPeer(t, { name: 'a', dir: freshDir(t), timing })
+const leader = await startPeer(t, { name: 'a', dir: freshDir(t) })
 const worker = await startPeer(t, { name: 'w', join: await leader.invite('worker') })
 
 await t.test('an app that fills its link, and repeats refused calls at once, gets a lock and keeps it', async (t) => {
@@ -34,7 +33,7 @@ await t.test('a burst of locks is granted whole, and other calls go on', async (
 })
 
 await t.test('without a quorum each answer is marked or refused, and the writer of an ephemeral key is told', async (t) => {
-  const second = await startPeer(t, { name: 'b', dir: freshDir(t), join: await leader.invite('manager'), timing })
+  const second = await startPeer(t, { name: 'b', dir: freshDir(t), join: await leader.invite('manager') })
   await eventually('two voters', async () => leader.status().quorum.voters === 2)
   await leader.secrets.create({ name: 'password', data: 'right' })
   await leader.services.create({ name: 'web', task: { command: ['true'] }, mode: { replicas: 0 } })

@@ -8,7 +8,7 @@ import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { connect, createPeer } from '../../lib/index.js'
 import { fakeWorld, run } from '../cli/fake-world.js'
 import { eventually } from '../support/engine.js'
-import { unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
 import { get } from '../support/web.js'
 
 if (process.platform !== 'linux') {
@@ -19,7 +19,7 @@ t.setTimeout(600_000)
 const slow = { timeout: 200_000 }
 const dir = mkdtempSync(join(tmpdir(), 'skein-canary-'))
 const doors = ['127.0.41.1', '127.0.41.2'] as const
-const shared = { httpPort: await unusedPort(), httpsPort: await unusedPort(), logger: silentLogger }
+const shared = { httpPort: await freePort(), httpsPort: await freePort(), logger: silentLogger }
 const a = await createPeer({ ...shared, name: 'a', listen: `${doors[0]}:0`, dir: join(dir, 'a') })
 const b = await createPeer({ ...shared, name: 'b', listen: `${doors[1]}:0`, join: await a.invite('worker') })
 t.teardown(async () => {

@@ -15,10 +15,9 @@ import { recoverRaftDir } from '../../lib/offline/raft-recovery.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(240_000)
-const timing = { tickMs: 100, electionTicks: 10 }
 const dir = freshDir(t)
 const tasksMayEnd = deferred()
-const slowTasks = () => ({ timing, drivers: [inlineDriver({ functions: { slow: () => tasksMayEnd.promise } })] })
+const slowTasks = () => ({ drivers: [inlineDriver({ functions: { slow: () => tasksMayEnd.promise } })] })
 const a = await startPeer(t, { name: 'a', dir, ...slowTasks() })
 const b = await startPeer(t, { name: 'b', join: await a.invite('manager'), ...slowTasks() })
 const c = await startPeer(t, { name: 'c', join: await a.invite('manager'), ...slowTasks() })

@@ -2,8 +2,9 @@
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, makeFoundingToken, type Peer, type PeerOptions } from '../../lib/index.js'
+import { freePorts } from '../support/ports.js'
 import { Laptop } from './laptop.js'
-import { eventually, freePorts, freshDir, quick, startPeer, type Teardown } from './support.js'
+import { eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 t.setTimeout(600_000)
 
@@ -19,7 +20,7 @@ async function deployment(t: Teardown, hasDirs: boolean, more: PeerOptions = {})
   const up = async (...ats: number[]): Promise<void> =>
     void (await Promise.all(
       ats.map(async (at) => {
-        peers[at] = await createPeer({ timing: quick, logger: silentLogger, ...optionsOf(at) })
+        peers[at] = await createPeer({ logger: silentLogger, ...optionsOf(at) })
       }),
     ))
   const down = (...ats: number[]) => Promise.all(ats.map(async (at) => await peers[at]?.stop()))

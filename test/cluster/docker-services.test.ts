@@ -4,7 +4,8 @@ import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import { connect } from '../../lib/index.js'
 import { filtered, startApi, type TestApi } from '../docker-api/support.js'
-import { eventually, freePorts, freshDir, startPeer } from './support.js'
+import { freePorts } from '../support/ports.js'
+import { eventually, freshDir, startPeer } from './support.js'
 
 const peer = await startPeer(t, { name: 'm1', dir: freshDir(t), listen: '127.0.0.1:0' })
 const api = await startApi(t, peer)

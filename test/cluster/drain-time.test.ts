@@ -10,7 +10,8 @@ import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, type ServiceSpec } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
-import { converged, deploy, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { converged, deploy } from '../support/reach.js'
 import { selfSigned } from '../support/self-signed.js'
 import { get } from '../support/web.js'
 
@@ -33,7 +34,7 @@ require('http').createServer((request, response) => {
 }).listen(process.env.PORT, '127.0.0.1')`
 
 const [near, far] = ['127.0.30.1', '127.0.30.2']
-const shared = { httpPort: await unusedPort(), httpsPort: await unusedPort(), logger: silentLogger }
+const shared = { httpPort: await freePort(), httpsPort: await freePort(), logger: silentLogger }
 const a = await createPeer({ ...shared, name: 'a', listen: `${near}:0` })
 const b = await createPeer({ ...shared, name: 'b', listen: `${far}:0`, join: await a.invite('worker') })
 t.teardown(async () => {
@@ -45,7 +46,7 @@ const promptMs = 20_000
 type Way = { readonly host: string; readonly port?: number; readonly agent?: Agent; readonly name: string }
 
 async function serve(name: string, more: Partial<ServiceSpec> = {}) {
-  const published = await unusedPort()
+  const published = await freePort()
   const task = { command: [process.execPath, '-e', server] }
   const placement = { constraints: [`node.id == ${a.id}`] }
   const update = { order: 'stop-first', monitorMs: 0 } as const

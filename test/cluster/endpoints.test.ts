@@ -3,12 +3,11 @@ import t from 'tap'
 import { systemClock } from '../../lib/base/system.js'
 import { foundCluster } from '../../lib/cli/demo/story.js'
 import { type Endpoint, inlineDriver, type Peer } from '../../lib/index.js'
-import { UdpSocket } from '../../lib/overlay/datagram/index.js'
-import { tcpTriage } from '../../lib/overlay/swim/index.js'
-import { everybody, LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
+import { everybody, LinkFaults } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { openFleet } from '../support/fleet.js'
-import { eventually, freshDir, quick, startPeer } from './support.js'
+import { realNetwork, withFaults } from './places.js'
+import { eventually, freshDir, startPeer } from './support.js'
 
 const command = ['sh', '-c', 'exec sleep 1000']
 
@@ -19,7 +18,7 @@ t.test(
   'endpoints are known on the nodes of their network and on managers, and on nobody else',
   { timeout: 180_000 },
   async (t) => {
-    const manager = await startPeer(t, { name: 'm1', availability: 'drain', timing: quick })
+    const manager = await startPeer(t, { name: 'm1', availability: 'drain' })
     const join = await manager.invite('worker')
     const workers = await Promise.all(['w1', 'w2', 'w3'].map((name) => startPeer(t, { name, join })))
     const [w1, w2, w3] = workers as [Peer, Peer, Peer]
@@ -101,12 +100,8 @@ t.test(
     const join = await manager.invite('worker')
     const dir = freshDir(t)
     const w1 = await startPeer(t, { name: 'w1', join, drivers: drivers() })
-    const network = {
-      transport: faults.over(new WsTransport({ clock: systemClock })),
-      datagrams: async (address: string) => faults.losing(await UdpSocket.bind(address)),
-      triage: faults.trying(tcpTriage(systemClock), systemClock),
-    }
-    const startCut = (): Promise<Peer> => createPeerOver(network, { name: 'w2', join, dir, timing: quick, drivers: drivers() })
+    const network = withFaults(realNetwork(systemClock), faults)
+    const startCut = (): Promise<Peer> => createPeerOver(network, { name: 'w2', join, dir, drivers: drivers() })
     let w2 = await startCut()
     t.teardown(() => w2.stop())
     await manager.services.create({

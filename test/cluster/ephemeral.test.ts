@@ -1,8 +1,9 @@
 /** Workers without a directory: a new worker replaces a dead worker of the same name. */
 import t from 'tap'
 import { createPeer } from '../../lib/index.js'
+import { freePorts } from '../support/ports.js'
 import { Laptop } from './laptop.js'
-import { eventually, freePorts, quick, startPeer } from './support.js'
+import { eventually, startPeer } from './support.js'
 
 t.jobs = 2
 
@@ -35,7 +36,7 @@ t.test('a worker that lives keeps its name, with a directory or without', { time
   const join = await manager.invite('worker')
   const worker = await startPeer(t, { name: 'w1', join })
   const taken = { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'w1' }, message: /not known to be gone/ }
-  await t.rejects(createPeer({ name: 'w1', join, timing: quick }), taken)
+  await t.rejects(createPeer({ name: 'w1', join }), taken)
   await worker.stop()
   const next = await startPeer(t, { name: 'w1', join })
   t.not(next.id, worker.id)

@@ -12,7 +12,8 @@ import { type AnyVerb, isStream, type Result, traitsOf, verbNames } from '../../
 import { type Change, type Cluster, connect, inlineDriver, type KeyRole } from '../../lib/index.js'
 import { keyRoles } from '../../lib/model/access-key.js'
 import { createQueue } from '../../lib/queue/index.js'
-import { freePorts, startPeer } from './support.js'
+import { freePorts } from '../support/ports.js'
+import { startPeer } from './support.js'
 import { sampleOf } from './verb-samples.js'
 
 const [viewer, coordinator, deployer, admin] = keyRoles

@@ -24,7 +24,7 @@ async function outputOf(job: Promise<JobRun>): Promise<string> {
 
 t.test('the code of a process travels to every node, changes with its folder, and is removed when unused', async (t) => {
   const [dir, app] = [freshDir(t), freshDir(t)]
-  const manager = await startPeer(t, { name: 'm', dir, timing: { tickMs: 50, electionTicks: 20 } })
+  const manager = await startPeer(t, { name: 'm', dir })
   await startPeer(t, { name: 'w', join: await manager.invite('worker') })
   const { stacks, services, jobs, blobs } = manager
   const compose = `services:

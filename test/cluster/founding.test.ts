@@ -9,7 +9,8 @@ import { Seeds } from '../../lib/client/connection/seeds.js'
 import { connect, createPeer, makeFoundingToken, type Peer, type PeerOptions } from '../../lib/index.js'
 import { type FoundingToken, Meeting } from '../../lib/peer/founding/meeting.js'
 import { makeKeyPair, parseJoinString } from '../../lib/security/index.js'
-import { eventually, freePorts, freshDir, quick, startPeer } from './support.js'
+import { freePorts } from '../support/ports.js'
+import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(600_000)
 t.jobs = 2
@@ -49,7 +50,7 @@ t.test('three identical peers found one cluster, and each of them votes', { time
     await client.nodes.list()
     await client.tokens.rotate('manager')
     const refusal = { code: 'ERR_SKEIN_BAD_JOIN_SECRET', detail: { part: 'revoked' } }
-    await t.rejects(createPeer({ join, expect: 3, timing: quick }), refusal)
+    await t.rejects(createPeer({ join, expect: 3 }), refusal)
     await t.rejects(connect(join), refusal)
   })
 })
@@ -107,7 +108,7 @@ t.test('a founder restarts with the same options as the same node', { timeout: 1
 t.test('one seed address is enough to discover the other founders', { timeout: 180_000 }, async (t) => {
   const [port = 0] = await freePorts(1)
   const join = joinString([port])
-  const options: PeerOptions = { join, expect: 3, timing: quick }
+  const options: PeerOptions = { join, expect: 3 }
   const peers = await Promise.all([
     startPeer(t, options),
     startPeer(t, { ...options, listen: `127.0.0.1:${port}` }),
@@ -124,7 +125,7 @@ t.test(
     const [port = 0, taken = 0] = await freePorts(2)
     const token = makeFoundingToken()
     const founder = await startPeer(t, { join: joinString([taken], token), expect: 1, listen: `127.0.0.1:${taken}` })
-    const late = createPeer({ join: joinString([port], token), expect: 3, listen: `127.0.0.1:${port}`, timing: quick })
+    const late = createPeer({ join: joinString([port], token), expect: 3, listen: `127.0.0.1:${port}` })
     t.teardown(async () => (await late).stop())
 
     // A stand-in with the founder's address greets the late peer, as the founder did before founding completed.
@@ -167,7 +168,7 @@ t.test(
     const token = makeFoundingToken()
     const giveUp = new AbortController()
     t.teardown(() => giveUp.abort())
-    const common = { signal: giveUp.signal, timing: quick }
+    const common = { signal: giveUp.signal }
     const foreign = createPeer({ ...common, join: joinString(ports), expect: 2 })
     const gaveUp = t.rejects(foreign, { code: 'ERR_SKEIN_ABORTED' }, 'a peer with another token keeps waiting')
     const refusal = {

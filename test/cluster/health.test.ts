@@ -2,7 +2,8 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { type HealthCheck, processDriver, type Task } from '../../lib/index.js'
-import { eventually, freePorts, freshDir, startPeer } from './support.js'
+import { freePorts } from '../support/ports.js'
+import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(300_000)
 const dir = freshDir(t)

@@ -7,7 +7,8 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { findSafety } from '../../lib/client/doctor/safety.js'
 import { createPeer, type Peer, type Route } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
-import { deploy, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { deploy } from '../support/reach.js'
 import { selfSigned } from '../support/self-signed.js'
 import { get } from '../support/web.js'
 
@@ -30,7 +31,7 @@ const serve = (request, response) => {
 require('http').createServer(serve).on('checkContinue', serve).listen(process.env.PORT, '127.0.0.1')`
 
 const [near, far] = ['127.0.29.1', '127.0.29.2']
-const [httpPort, httpsPort] = [await unusedPort(), await unusedPort()]
+const [httpPort, httpsPort] = [await freePort(), await freePort()]
 const warnings: string[] = []
 const logger = {
   ...silentLogger,

@@ -2,7 +2,8 @@ import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, type Peer, type Route } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
-import { deploy, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { deploy } from '../support/reach.js'
 import { get, webTask } from '../support/web.js'
 
 if (process.platform !== 'linux') {
@@ -13,7 +14,7 @@ t.setTimeout(600_000)
 
 /** The task runs on `near`, so requests to `far` pass a tunnel. */
 export const [near, far] = ['127.0.28.1', '127.0.28.2']
-export const [httpPort, httpsPort, acmePort] = [await unusedPort(), await unusedPort(), await unusedPort()]
+export const [httpPort, httpsPort, acmePort] = [await freePort(), await freePort(), await freePort()]
 const shared = { httpPort, httpsPort, logger: silentLogger }
 export const a = await createPeer({
   ...shared,

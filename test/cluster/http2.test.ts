@@ -11,7 +11,8 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, type LogLine } from '../../lib/index.js'
 import { parseProxyHeader, proxyHeader } from '../../lib/ingress/proxy/proxy-protocol.js'
 import { eventually } from '../support/engine.js'
-import { deploy, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { deploy } from '../support/reach.js'
 import { selfSigned } from '../support/self-signed.js'
 import { get, webTask } from '../support/web.js'
 
@@ -33,7 +34,7 @@ server.bindAsync('127.0.0.1:' + process.env.PORT, grpc.ServerCredentials.createI
 const echoServer = `require('net').createServer((socket) => socket.on('error', () => {}).pipe(socket)).listen(process.env.PORT, '127.0.0.1')`
 
 const [near, far, balancer] = ['127.0.30.1', '127.0.30.2', '127.0.30.9']
-const [httpPort, httpsPort, published] = [await unusedPort(), await unusedPort(), await unusedPort()]
+const [httpPort, httpsPort, published] = [await freePort(), await freePort(), await freePort()]
 const warnings: string[] = []
 const logger = { ...silentLogger, warn: (_fields: object, message: string) => void warnings.push(message) }
 const shared = { httpPort, httpsPort, logger, monitoring: { listen: '127.0.0.1:0' } }

@@ -1,8 +1,9 @@
 /** A manager without a directory is a new node on every start, so a stopped one must not remain as a dead voter. */
 import t from 'tap'
 import { connect, createPeer, makeFoundingToken, type Peer } from '../../lib/index.js'
+import { freePorts } from '../support/ports.js'
 import { Laptop } from './laptop.js'
-import { eventually, freePorts, quick } from './support.js'
+import { eventually } from './support.js'
 
 t.setTimeout(600_000)
 
@@ -16,7 +17,6 @@ for (const managers of [undefined, 1]) {
         expect: 3,
         name: `n${at}`,
         listen: `127.0.0.1:${ports[at]}`,
-        timing: quick,
         ...(managers && { managers }),
       })
     const peers = await Promise.all([0, 1, 2].map(up))
@@ -37,8 +37,8 @@ for (const managers of [undefined, 1]) {
 }
 
 t.test('a stopping leader notifies its app before another leader is elected', async (t) => {
-  const first = await createPeer({ timing: quick })
-  const second = await createPeer({ timing: quick, join: await first.invite('manager') })
+  const first = await createPeer()
+  const second = await createPeer({ join: await first.invite('manager') })
   t.teardown(() => second.stop())
   const seen: string[] = []
   first.on('leader', ({ leader }) => void seen.push(`first: ${leader ?? 'nobody'}, ${first.leading}`))

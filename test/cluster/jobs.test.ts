@@ -7,11 +7,10 @@ import { type JobEvent, processDriver } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(300_000)
-const timing = { tickMs: 100, electionTicks: 20 }
 const [dir, files] = [freshDir(t), freshDir(t)]
-const first = await startPeer(t, { timing, dir, availability: 'drain' })
+const first = await startPeer(t, { dir, availability: 'drain' })
 const joining = async (role: 'manager' | 'worker') =>
-  await startPeer(t, { timing, dir: freshDir(t), join: await first.invite(role), drivers: [processDriver()] })
+  await startPeer(t, { dir: freshDir(t), join: await first.invite(role), drivers: [processDriver()] })
 const [peer, other] = [await joining('manager'), await joining('manager')]
 const { services, jobs } = peer
 const sh = (script: string) => ({ command: ['sh', '-c', script], workingDir: files })

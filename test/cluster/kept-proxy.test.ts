@@ -10,14 +10,15 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
 import { install } from '../support/installation.js'
-import { ask, askUdp, deploy, exchange, greet, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { ask, askUdp, deploy, exchange, greet } from '../support/reach.js'
 
 const options = { skip: process.platform !== 'linux' && 'proxies are kept only on Linux', timeout: 240_000 }
 t.setTimeout(300_000)
 
 t.test("a front door serves through its peer's restarts and upgrades", options, async (t) => {
   const [home, door] = [t.testdir(), '127.0.40.2']
-  const [port, httpPort] = [await unusedPort(), await unusedPort()]
+  const [port, httpPort] = [await freePort(), await freePort()]
   const manager = await createPeer({ name: 'back', listen: '127.0.40.1:0', httpPort, logger: silentLogger })
   t.teardown(() => manager.stop({ timeoutMs: 0 }))
   const placement = { constraints: ['node.name==back'] }
@@ -27,7 +28,7 @@ t.test("a front door serves through its peer's restarts and upgrades", options, 
     deploy(manager, { name: 'web', placement, routes: [{ host: 'web' }], task: { command: [process.execPath, '-e', page] } }),
   ])
   const program = install(`${home}/software`)
-  const place = ['--dir', `${home}/door`, '--listen', `${door}:${await unusedPort()}`, '--http-port', String(httpPort)]
+  const place = ['--dir', `${home}/door`, '--listen', `${door}:${await freePort()}`, '--http-port', String(httpPort)]
   const join = ['--join', await manager.invite('worker'), '--no-docker']
   const up = async (...flags: string[]) => {
     const child = spawn(process.execPath, [program, 'up', ...place, ...join, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })

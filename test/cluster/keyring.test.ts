@@ -7,12 +7,12 @@ import { readTrustUpdate } from '../../lib/contract/peers/join.js'
 import type { Peer, PeerOptions } from '../../lib/index.js'
 import { type Keyring, removalPeriodMs, rotationPeriodMs } from '../../lib/model/keyring.js'
 import { DatagramLane, UdpSocket } from '../../lib/overlay/datagram/index.js'
-import { tcpTriage } from '../../lib/overlay/swim/index.js'
-import { LinkFaults, LinkPool, WsTransport } from '../../lib/overlay/transport/index.js'
+import { LinkFaults, LinkPool } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
 import { Credentials, makeKeyPair, parseJoinString, trustOfToken } from '../../lib/security/index.js'
 import { JumpingClock } from './jumping-clock.js'
-import { eventually, quick, type Teardown } from './support.js'
+import { realNetwork, withFaults } from './places.js'
+import { eventually, type Teardown } from './support.js'
 
 t.setTimeout(240_000)
 
@@ -20,13 +20,8 @@ t.setTimeout(240_000)
 async function fieldPeer(t: Teardown, options: PeerOptions) {
   const clock = new JumpingClock()
   const faults = new LinkFaults()
-  const network = {
-    clock,
-    transport: faults.over(new WsTransport({ clock })),
-    datagrams: async (address: string) => faults.losing(await UdpSocket.bind(address)),
-    triage: faults.trying(tcpTriage(clock), clock),
-  }
-  const peer = await createPeerOver(network, { timing: quick, ...options })
+  const network = withFaults(realNetwork(clock), faults)
+  const peer = await createPeerOver(network, { ...options })
   t.teardown(() => peer.stop())
   return { peer, clock, faults }
 }

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import type { PeerOptions } from '../../lib/index.js'
 import type { Ready } from '../chaos/peer-process.js'
 import type { ClockJump } from '../chaos/shiftable-clock.js'
-import { freshDir, quick, type Teardown } from './support.js'
+import { freshDir, type Teardown } from './support.js'
 
 const peerFile = fileURLToPath(new URL('../chaos/peer-process.bundle.js', import.meta.url))
 
@@ -25,14 +25,10 @@ export class Laptop {
 
   /** @param options `dir: undefined` runs in memory. If `dir` is omitted, the peer gets a fresh directory. */
   static async start(t: Teardown, options: Omit<PeerOptions, 'dir'> & { readonly dir?: string | undefined }): Promise<Laptop> {
-    const child = spawn(
-      process.execPath,
-      [peerFile, JSON.stringify({ timing: quick, name: 'laptop', dir: freshDir(t), ...options })],
-      {
-        stdio: ['pipe', 'pipe', 'pipe'],
-        env: { ...process.env, DEBUG: 'skein:info,skein:warn,skein:error', DEBUG_COLORS: '0' },
-      },
-    )
+    const child = spawn(process.execPath, [peerFile, JSON.stringify({ name: 'laptop', dir: freshDir(t), ...options })], {
+      stdio: ['pipe', 'pipe', 'pipe'],
+      env: { ...process.env, DEBUG: 'skein:info,skein:warn,skein:error', DEBUG_COLORS: '0' },
+    })
     t.teardown(async () => {
       if (child.exitCode !== null || child.signalCode !== null) return
       child.kill('SIGKILL')

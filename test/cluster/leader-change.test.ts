@@ -5,20 +5,18 @@ import { inlineDriver, type Node, type Peer } from '../../lib/index.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 const workersTotal = 6
-/** Fast elections, but slow enough to avoid spurious ones on a busy machine. */
-const timing = { tickMs: 50, electionTicks: 10 }
 
 /** A manager in a child process, so that it can be killed. Its first output is the two join strings. */
 const founder = `
 const { createPeer } = await import(process.argv[1])
-const peer = await createPeer({ dir: process.argv[2], availability: 'drain', timing: JSON.parse(process.argv[3]) })
+const peer = await createPeer({ dir: process.argv[2], availability: 'drain' })
 process.send([await peer.invite('manager'), await peer.invite('worker')])
 process.once('disconnect', () => process.exit())
 `
 
 t.test('killing the leader marks no worker down and restarts no task', { timeout: 180_000 }, async (t) => {
   const index = new URL('../../npm/index.js', import.meta.url).href
-  const args = ['--input-type=module', '-e', founder, index, freshDir(t), JSON.stringify(timing)]
+  const args = ['--input-type=module', '-e', founder, index, freshDir(t)]
   const first = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   t.teardown(() => first.kill('SIGKILL'))
   const [[asManager, asWorker]] = (await once(first, 'message')) as [[string, string]]
@@ -32,11 +30,9 @@ t.test('killing the leader marks no worker down and restarts no task', { timeout
         },
       },
     })
-  const managers = await Promise.all(
-    [2, 3].map(() => startPeer(t, { timing, join: asManager, availability: 'drain', dir: freshDir(t) })),
-  )
+  const managers = await Promise.all([2, 3].map(() => startPeer(t, { join: asManager, availability: 'drain', dir: freshDir(t) })))
   const workers: Peer[] = []
-  for (let at = 0; at < workersTotal; at++) workers.push(await startPeer(t, { timing, join: asWorker, drivers: [driver()] }))
+  for (let at = 0; at < workersTotal; at++) workers.push(await startPeer(t, { join: asWorker, drivers: [driver()] }))
   const [second] = managers as [Peer, Peer]
   await eventually('three voters', async () => (await second.clusterStatus()).quorum.voters === 3)
   await second.services.create({
@@ -75,9 +71,9 @@ t.test(
   'a manager that does not lead is stopped: the workers whose sessions it passed on go on',
   { timeout: 180_000 },
   async (t) => {
-    const leader = await startPeer(t, { timing, availability: 'drain' })
+    const leader = await startPeer(t, { availability: 'drain' })
     const [asManager, asWorker] = [await leader.invite('manager'), await leader.invite('worker')]
-    const others = await Promise.all([2, 3].map(() => startPeer(t, { timing, join: asManager, availability: 'drain' })))
+    const others = await Promise.all([2, 3].map(() => startPeer(t, { join: asManager, availability: 'drain' })))
     await eventually('three voters', async () => (await leader.clusterStatus()).quorum.voters === 3)
     let starts = 0
     const driver = () =>
@@ -89,7 +85,7 @@ t.test(
           },
         },
       })
-    for (let at = 0; at < workersTotal; at++) await startPeer(t, { timing, join: asWorker, drivers: [driver()] })
+    for (let at = 0; at < workersTotal; at++) await startPeer(t, { join: asWorker, drivers: [driver()] })
     await leader.services.create({ name: 'web', mode: { replicas: workersTotal }, task: { driver: 'inline', command: ['web'] } })
     await eventually('all run', async () => (await leader.services.get('web')).running === workersTotal)
     await others[0]?.stop()

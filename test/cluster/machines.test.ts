@@ -9,11 +9,9 @@ import { eventually, freshDir, startPeer, type Teardown } from './support.js'
 t.setTimeout(600_000)
 
 const ada = { to: 'ada', amount: 1 }
-/** Calls wait a few election timeouts for a leader. On a busy machine, large commands make that too short with `quick`. */
-const timing = { tickMs: 20, electionTicks: 50 }
 
 async function start(t: Teardown, options: PeerOptions = {}, machine = new Ledger()) {
-  const peer = await startPeer(t, { timing, ...options, machines: { ledger: machine, ...options.machines } })
+  const peer = await startPeer(t, { ...options, machines: { ledger: machine, ...options.machines } })
   const ledger = await peer.replicate('ledger', machine)
   return { peer, machine, ledger, balance: () => ledger.read(() => machine.balances.get('ada')) }
 }

@@ -3,7 +3,7 @@ import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
 import { createPeer, type Peer } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
-import { unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
 import { sendRaw } from '../support/web.js'
 
 const monitoring = { listen: '127.0.0.1:0' }
@@ -45,7 +45,7 @@ t.test('idle connections make room for a probe', async (t) => {
 })
 
 t.test('a starting peer is live but not ready, and a stopped peer closes the port', async (t) => {
-  const listen = `127.0.0.1:${await unusedPort()}`
+  const listen = `127.0.0.1:${await freePort()}`
   const [asked, answer] = [deferred<void>(), deferred<string>()]
   const join = (): Promise<string> => {
     asked.resolve()

@@ -11,14 +11,14 @@ import { Counters } from '../../lib/ingress/proxy/counters.js'
 import { answer, readQuery } from '../../lib/ingress/proxy/names/dns-messages.js'
 import { DnsServer, type Zone } from '../../lib/ingress/proxy/names/dns-server.js'
 import { OriginalPorts } from '../../lib/ingress/proxy/names/original-port.js'
-import { unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
 
 const host = '127.0.0.1'
 const many = Array.from({ length: 200 }, (_, at) => `10.0.0.${at}`)
 const query = dns.encode({ id: 7, questions: [{ type: 'A', name: 'Web' }] })
 
 async function serve(resolve: Zone['resolve']) {
-  const [port, counters] = [await unusedPort(), new Counters()]
+  const [port, counters] = [await freePort(), new Counters()]
   const server = new DnsServer({ resolve, waitFor: () => undefined }, counters)
   const [udp, tcp] = [
     await bindUdp({ protocol: 'udp', address: host, port }),

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import t from 'tap'
-import { connect, createPeer, type Peer } from '../../lib/index.js'
+import { connect, type Peer } from '../../lib/index.js'
 import { Laptop } from './laptop.js'
-import { eventually, freshDir, quick, startPeer } from './support.js'
+import { createPeer, eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(240_000)
 
@@ -88,7 +88,7 @@ t.test('a worker that does not listen opens no port, runs tasks, serves logs, an
   const dir = freshDir(t)
   const before = ports()
   t.ok(before > 0, 'the managers have some')
-  const worker = await createPeer({ name: 'w1', dir, listen: 'none', join: await first.invite('worker'), timing: quick })
+  const worker = await createPeer({ name: 'w1', dir, listen: 'none', join: await first.invite('worker') })
   t.equal(ports(), before)
   t.equal(worker.address, '')
   await startPeer(t, { name: 'w2', join: await first.invite('worker'), availability: 'drain' })
@@ -133,7 +133,7 @@ t.test(
     const refusal = { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option: 'listen' }, message: /address to listen on/ }
     await t.rejects(createPeer({ listen: 'none' }), refusal)
     await t.rejects(createPeer({ listen: 'none', join: await first.invite('manager') }), refusal)
-    const manager = await createPeer({ dir, timing: quick })
+    const manager = await createPeer({ dir })
     await manager.stop()
     await t.rejects(createPeer({ dir, listen: 'none' }), refusal)
     await t.rejects(createPeer({ listen: 'none', advertise: 'here:1' }), {

@@ -3,7 +3,7 @@ import cluster from 'node:cluster'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
-import { freePorts } from './support.js'
+import { freePorts } from '../support/ports.js'
 
 /** What each of three workers sends: its address, or a refusal. */
 async function startWorkers(t: Test, listen: string): Promise<readonly string[]> {

@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { loadStack } from '../../lib/compose/index.js'
-import { connect, createPeer, inlineDriver, isSkeinError, type Peer, processDriver } from '../../lib/index.js'
+import { connect, inlineDriver, isSkeinError, type Peer, processDriver } from '../../lib/index.js'
 import { formatJoinString, parseJoinString } from '../../lib/security/index.js'
-import { eventually, freshDir, quick, startPeer } from './support.js'
+import { createPeer, eventually, freshDir, startPeer } from './support.js'
 
 const untilAborted = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }))
@@ -115,7 +115,7 @@ t.test('a planned stop of the leader hands over, and the rest goes on', { timeou
   const [second, third] = await Promise.all([startPeer(t, { name: 'm2', join }), startPeer(t, { name: 'm3', join })])
   await eventually('three voters', async () => (await first.clusterStatus()).quorum.voters === 3)
   // No write may be refused across several CheckQuorum rounds, each of which resets the followers' activity flags.
-  const untilMs = performance.now() + 5 * quick.tickMs * quick.electionTicks
+  const untilMs = performance.now() + 5 * 1_000
   while (performance.now() < untilMs) await first.kv.put('a', '1')
   const client = await connect(`${join.replace(/@.*/, '@')}${second.address},${third.address}`)
   t.teardown(() => client[Symbol.asyncDispose]())
@@ -205,7 +205,7 @@ t.test('bad options are refused by name', async (t) => {
   t.throws(() => processDriver({ logByteMax: 1 } as object), /did you mean logBytesMax/)
   t.throws(() => inlineDriver({ function: {} } as never), /did you mean functions/)
   await t.rejects(loadStack('stack.yml', { enw: {} } as object), /loadStack: unknown option enw/)
-  const peer = await startPeer(t, { timing: quick })
+  const peer = await startPeer(t, {})
   t.throws(() => peer.endpoints.list({ servce: 'web' } as object), /did you mean service/)
   const changes = peer.endpoints.watch({ servce: 'web' } as object)
   await t.rejects(changes[Symbol.asyncIterator]().next(), /did you mean service/)
@@ -216,7 +216,7 @@ t.test('bad options are refused by name', async (t) => {
 
 t.test('a peer comes back from its directory as itself, with everything it acknowledged', { timeout: 180_000 }, async (t) => {
   const dir = freshDir(t)
-  const peer = await createPeer({ dir, timing: quick, name: 'm1' })
+  const peer = await createPeer({ dir, name: 'm1' })
   const { id, address } = peer
   await peer.kv.put('a', '1')
   await peer.services.create({ name: 'idle', mode: { replicas: 0 }, task: { command: ['true'] } })
@@ -233,14 +233,14 @@ t.test('a peer comes back from its directory as itself, with everything it ackno
 t.test('a removed node is refused for ever', { timeout: 180_000 }, async (t) => {
   const dir = freshDir(t)
   const first = await startPeer(t, { name: 'm1' })
-  const worker = await createPeer({ dir, name: 'w1', join: await first.invite('worker'), timing: quick })
+  const worker = await createPeer({ dir, name: 'w1', join: await first.invite('worker') })
   await t.rejects(first.nodes.remove('w1'), { code: 'ERR_SKEIN_PRECONDITION' }, 'not while it is ready')
   await worker.stop()
   await eventually('it is down', async () => (await first.nodes.get('w1')).state === 'down')
   await first.nodes.remove('w1')
   await t.rejects(first.nodes.get('w1'), { code: 'ERR_SKEIN_NOT_FOUND' })
   const abort = AbortSignal.timeout(3_000)
-  const error = await createPeer({ dir, timing: quick, signal: abort }).then(
+  const error = await createPeer({ dir, signal: abort }).then(
     (peer) => peer.stop(),
     (error: unknown) => error,
   )

@@ -1,17 +1,32 @@
-/** Fixtures for network fault tests: clusters in one process, over real links that can be cut. */
+/** Fixtures for network fault tests: clusters in one process, over links that can be cut. */
 import type { Clock } from '../../lib/base/clock.js'
-import { systemClock } from '../../lib/base/system.js'
 import type { InlineContext } from '../../lib/drivers/index.js'
 import { inlineDriver, type Peer, type PeerOptions } from '../../lib/index.js'
 import { UdpSocket } from '../../lib/overlay/datagram/index.js'
 import { tcpTriage } from '../../lib/overlay/swim/index.js'
 import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { eventually, freshDir, quick, type Teardown } from './support.js'
+import type { PeerNetwork } from '../../lib/peer/types.js'
+import { eventuallyBy } from '../support/eventually.js'
+import { freshDir, type Teardown } from './support.js'
+
+type Network = Required<PeerNetwork>
+
+export function realNetwork(clock: Clock): Network {
+  return { clock, transport: new WsTransport({ clock }), datagrams: UdpSocket.bind, triage: tcpTriage(clock) }
+}
+
+export function withFaults({ clock, transport, datagrams, triage }: Network, faults: LinkFaults): Network {
+  return {
+    clock,
+    transport: faults.over(transport),
+    datagrams: async (address) => faults.losing(await datagrams(address)),
+    triage: faults.trying(triage, clock),
+  }
+}
 
 export interface PlaceOptions {
-  /** The peer's clock. Default: the system clock. */
-  readonly clock?: Clock
+  readonly network: Network
   /** What the peer is started with each time. */
   readonly options?: PeerOptions
 }
@@ -24,15 +39,15 @@ export class Place {
   readonly executing = new Set<string>()
   /** One task id for each time a task function was started here. */
   readonly begun: string[] = []
+  readonly network: Network
   readonly #dir: string
-  readonly #clock: Clock
   readonly #options: PeerOptions
   #peer: Peer | undefined
 
-  constructor(name: string, dir: string, { clock = systemClock, options = {} }: PlaceOptions = {}) {
+  constructor(name: string, dir: string, { network, options = {} }: PlaceOptions) {
     this.name = name
     this.#dir = dir
-    this.#clock = clock
+    this.network = withFaults(network, this.faults)
     this.#options = options
   }
 
@@ -42,17 +57,14 @@ export class Place {
   }
 
   async start(options: PeerOptions = {}): Promise<Peer> {
-    const clock = this.#clock
     const functions = { web: (context: InlineContext) => this.#execute(context) }
-    this.#peer = await createPeerOver(
-      {
-        clock,
-        transport: this.faults.over(new WsTransport({ clock })),
-        datagrams: async (address) => this.faults.losing(await UdpSocket.bind(address)),
-        triage: this.faults.trying(tcpTriage(clock), clock),
-      },
-      { name: this.name, dir: this.#dir, timing: quick, drivers: [inlineDriver({ functions })], ...this.#options, ...options },
-    )
+    this.#peer = await createPeerOver(this.network, {
+      name: this.name,
+      dir: this.#dir,
+      drivers: [inlineDriver({ functions })],
+      ...this.#options,
+      ...options,
+    })
     return this.#peer
   }
 
@@ -74,12 +86,7 @@ export interface Town {
   readonly places: readonly Place[]
 }
 
-export async function found(
-  t: Teardown,
-  managerCount: number,
-  workerCount: number,
-  placeOptions: PlaceOptions = {},
-): Promise<Town> {
+export async function found(t: Teardown, managerCount: number, workerCount: number, placeOptions: PlaceOptions): Promise<Town> {
   const placesOf = (kind: string, count: number): Place[] =>
     Array.from({ length: count }, (_each, at) => new Place(`${kind}${at + 1}`, freshDir(t), placeOptions))
   const [managers, workers] = [placesOf('m', managerCount), placesOf('w', workerCount)]
@@ -91,9 +98,9 @@ export async function found(
     ...managers.slice(1).map((place) => place.start({ join: join.m })),
     ...workers.map((place) => place.start({ join: join.w })),
   ])
-  await eventually('all are ready and vote', async () => {
-    const { quorum } = await first.clusterStatus()
-    return quorum.voters === managerCount && (await areReady(first, places.length))
+  await eventuallyBy(placeOptions.network.clock)('all are ready and vote', async () => {
+    const allVote = managers.every(({ peer }) => peer.status().quorum.voters === managerCount)
+    return allVote && (await areReady(first, places.length))
   })
   return { managers, workers, places }
 }
@@ -123,12 +130,12 @@ export async function attempts(peer: Peer): Promise<{ readonly all: readonly str
   return { all: items.map(({ id }) => id).sort(), running: running.map(({ id }) => id).sort() }
 }
 
-export async function deployWeb(peer: Peer, replicas: number): Promise<void> {
+export async function deployWeb({ peer, network }: Place, replicas: number): Promise<void> {
   await peer.services.create({ name: 'web', mode: { replicas }, task: { driver: 'inline', command: ['web'] } })
-  await eventually('all run', async () => (await attempts(peer)).running.length === replicas)
+  await eventuallyBy(network.clock)('all run', async () => (await attempts(peer)).running.length === replicas)
 }
 
 export const leaderOf = ({ managers }: Pick<Town, 'managers'>): Promise<Place> =>
-  eventually('a leader', async () => managers.find(({ peer }) => peer.leading))
+  eventuallyBy((managers[0] as Place).network.clock)('a leader', async () => managers.find(({ peer }) => peer.leading))
 
 export const membersOf = ({ peer }: Place): unknown => peer.metrics().skein_members

@@ -8,7 +8,8 @@ import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, type Peer, type PeerOptions } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
-import { ask, askUdp, converged, deploy, echoTask, exchange, greet, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { ask, askUdp, converged, deploy, echoTask, exchange, greet } from '../support/reach.js'
 
 if (process.platform !== 'linux') {
   t.plan(0, 'needs loopback addresses other than 127.0.0.1')
@@ -60,7 +61,7 @@ t.test('a port with neither number gives the task a PORT, and starts no proxy on
 })
 
 t.test('every node passes TCP and UDP to two replicas on one node', async (t) => {
-  const published = await unusedPort()
+  const published = await freePort()
   const ports = [
     { published, balance: 'round-robin' },
     { published, protocol: 'udp', balance: 'source' },
@@ -102,7 +103,7 @@ t.test('every node passes TCP and UDP to two replicas on one node', async (t) =>
 })
 
 t.test('no request fails during an update, a drain and scaling down', async (t) => {
-  const published = await unusedPort()
+  const published = await freePort()
   await deploy(a, { name: 'rolled', mode: { replicas: 3 }, update: { monitorMs: 500 }, ports: [{ published }] })
   for (const host of hosts) await answers(host, published)
   const [served, failures, over] = [new Set<string>(), [] as unknown[], new AbortController()]
@@ -125,7 +126,7 @@ t.test('no request fails during an update, a drain and scaling down', async (t) 
 })
 
 t.test('a draining task gets nothing new, and its stop signal waits for open connections', async (t) => {
-  const published = await unusedPort()
+  const published = await freePort()
   await deploy(a, { name: 'held', mode: { replicas: 2 }, placement: on(b), ports: [{ published }] })
   await answers(hostC, published)
   const open = new Map<string, Awaited<ReturnType<typeof greet>>>()
@@ -148,7 +149,7 @@ t.test('a draining task gets nothing new, and its stop signal waits for open con
 })
 
 t.test('a frozen ingress node does not hold up a drain, and a killed proxy comes back', async (t) => {
-  const published = await unusedPort()
+  const published = await freePort()
   await deploy(a, { name: 'frozen', placement: on(b), ports: [{ published }] })
   await answers(hostC, published)
   const { socket } = await greet(hostC, published)
@@ -169,7 +170,7 @@ t.test('a frozen ingress node does not hold up a drain, and a killed proxy comes
 })
 
 t.test('a task that fails its health probe is only the last resort', async (t) => {
-  const [published, dir] = [await unusedPort(), t.testdir()]
+  const [published, dir] = [await freePort(), t.testdir()]
   const health = {
     command: ['sh', '-c', 'test ! -e "$0/$SKEIN_TASK"', dir],
     intervalMs: 200,
@@ -191,7 +192,7 @@ t.test('a task that fails its health probe is only the last resort', async (t) =
 })
 
 t.test('host mode binds a port to one task of a node', async (t) => {
-  const [published, direct] = [await unusedPort(), await unusedPort()]
+  const [published, direct] = [await freePort(), await freePort()]
   const ports = [{ published, mode: 'host', address: hostB }] as const
   await a.services.create({ name: 'bound', task: echoTask, mode: { replicas: 2 }, placement: on(b), ports })
   await answers(hostB, published)
@@ -204,7 +205,7 @@ t.test('host mode binds a port to one task of a node', async (t) => {
 })
 
 t.test('an update moves a port from host mode to ingress and back', async (t) => {
-  const published = await unusedPort()
+  const published = await freePort()
   await deploy(a, { name: 'moved', placement: on(b), update: { monitorMs: 0 }, ports: [{ published, mode: 'host' }] })
   for (const mode of ['ingress', 'host'] as const) {
     await a.services.update('moved', (spec) => ({ ...spec, ports: [{ published, mode }] }))
@@ -214,12 +215,12 @@ t.test('an update moves a port from host mode to ingress and back', async (t) =>
 })
 
 t.test('a port of a foreign process rejects the task, which names port and node', async (t) => {
-  const port = await unusedPort()
+  const port = await freePort()
   const foreign = createServer().listen(port, hostB)
   await once(foreign, 'listening')
   t.teardown(() => void foreign.close())
   // A task skips the check if the proxy is slow to answer, so the proxy must be running already.
-  const other = await unusedPort()
+  const other = await freePort()
   await deploy(a, { name: 'other', placement: on(b), ports: [{ published: other }] })
   await answers(hostB, other)
   for (const mode of ['host', 'ingress'] as const) {
@@ -233,7 +234,7 @@ t.test('a port of a foreign process rejects the task, which names port and node'
 })
 
 t.test('peers on one machine share a port, and a stopping peer lets its connections finish', async (t) => {
-  const published = await unusedPort()
+  const published = await freePort()
   const first = await addWorker('first', { listen: `${hostD}:0` })
   await deploy(a, { name: 'shared', placement: on(b), ports: [{ published }] })
   await answers(hostD, published)
@@ -267,14 +268,14 @@ t.test('peers on one machine share a port, and a stopping peer lets its connecti
 })
 
 t.test('tasks on a peer that only dials out are reached', async (t) => {
-  const published = await unusedPort()
+  const published = await freePort()
   const hidden = await addWorker('hidden', { listen: 'none', publishAddress: hostD })
   await deploy(a, { name: 'behind', placement: on(hidden), ports: [{ published }] })
   for (const host of [...hosts, hostD]) t.ok(await answers(host, published))
 })
 
 t.test('traffic between nodes is encrypted unless both trust the network', async (t) => {
-  const [published, inner, outer] = [await unusedPort(), await unusedPort(), await unusedPort()]
+  const [published, inner, outer] = [await freePort(), await freePort(), await freePort()]
   const seen: Buffer[] = []
   const relay = createServer((from) => {
     const to = connect(inner, hostD).on('error', () => from.destroy())
@@ -299,7 +300,7 @@ t.test('traffic between nodes is encrypted unless both trust the network', async
 })
 
 t.test('workers go on with their last routes while the managers are away', async (t) => {
-  const published = await unusedPort()
+  const published = await freePort()
   const manager = await createPeer({ listen: `${hostA}:0`, logger: silentLogger })
   t.teardown(() => manager.stop())
   const join = await manager.invite('worker')

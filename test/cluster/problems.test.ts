@@ -10,7 +10,7 @@ import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { type Cluster, connect, type Problem, restoreBackup, writeBackup } from '../../lib/index.js'
 import { fakeWorld, run } from '../cli/fake-world.js'
 import { HurriedClock } from './hurried-clock.js'
-import { found, leaderOf, type Place, split } from './places.js'
+import { found, leaderOf, type Place, realNetwork, split } from './places.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(600_000)
@@ -28,8 +28,10 @@ t.teardown(() => server.close())
 const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/hush`
 const eventsOf = (id: string) => events.filter((each) => each.includes(` ${id} `))
 
-const options = { timing: { tickMs: 100, electionTicks: 20 }, logger: silentLogger }
-const town = await found(t, 3, 1, { clock: new HurriedClock(6), options })
+/** On a clock that runs six times as fast, this is the default timing. */
+const timing = { tickMs: 600, electionTicks: 10 }
+const options = { timing, logger: silentLogger }
+const town = await found(t, 3, 1, { network: realNetwork(new HurriedClock(6)), options })
 const [m1, m2, m3, w1] = town.places as [Place, Place, Place, Place]
 const invitation = await m1.peer.invite('manager')
 

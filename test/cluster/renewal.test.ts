@@ -7,7 +7,7 @@ import { type Connection, type Transport, WsTransport } from '../../lib/overlay/
 import { createPeerOver } from '../../lib/peer/index.js'
 import { KeyStore } from '../../lib/security/index.js'
 import { JumpingClock } from './jumping-clock.js'
-import { eventually, freshDir, quick } from './support.js'
+import { eventually, freshDir } from './support.js'
 
 const dayMs = 86_400_000
 /** Timers longer than this are assumed to wait for a wall-clock time. */
@@ -80,7 +80,7 @@ await t.test(
     const dirs: string[] = []
     const start = async (options: PeerOptions): Promise<Peer> => {
       const dir = freshDir(t)
-      const peer = await createPeerOver({ clock: calendar, transport }, { dir, timing: quick, ...options })
+      const peer = await createPeerOver({ clock: calendar, transport }, { dir, ...options })
       t.teardown(() => peer.stop())
       dirs.push(dir)
       return peer
@@ -144,7 +144,7 @@ t.test(
     const addresses = new Map<string, string>()
     const start = async (name: string, join?: string): Promise<Peer> => {
       const listen = addresses.get(name) ?? '127.0.0.1:0'
-      const options = { name, dir: dirs.get(name) as string, listen, timing: quick, ...(join !== undefined && { join }) }
+      const options = { name, dir: dirs.get(name) as string, listen, ...(join !== undefined && { join }) }
       const peer = await createPeerOver({ clock: calendar }, options)
       t.teardown(() => peer.stop())
       addresses.set(name, peer.address)
@@ -154,7 +154,7 @@ t.test(
     const asManager = await first.invite('manager')
     const peers = [first, await start('m2', asManager), await start('m3', asManager)]
     const workerDir = freshDir(t)
-    const asWorker = { name: 'w1', dir: workerDir, timing: quick, join: await first.invite('worker') }
+    const asWorker = { name: 'w1', dir: workerDir, join: await first.invite('worker') }
     const worker = await createPeerOver({ clock: calendar }, asWorker)
     t.teardown(() => worker.stop())
     await first.kv.put('kept', 'through the winter')
@@ -178,13 +178,13 @@ t.test(
     const hear = (about: object, words: string): number => said.push(`${JSON.stringify(about)} ${words}`)
     const logger = { debug: hear, info: hear, warn: hear, error: hear }
     const over = new AbortController()
-    const old = { name: 'w1', dir: workerDir, timing: quick, logger, signal: over.signal }
+    const old = { name: 'w1', dir: workerDir, logger, signal: over.signal }
     const trying = createPeerOver({ clock: calendar }, old).then((peer) => peer.stop(), String)
     const isTold = (words: string): boolean => /\(expired\).*a worker joins again with an empty directory/.test(words)
     await eventually('the worker logs why it is refused', async () => said.some(isTold))
     over.abort()
     await trying
-    const options = { name: 'w2', dir: freshDir(t), timing: quick, join: await one.invite('worker') }
+    const options = { name: 'w2', dir: freshDir(t), join: await one.invite('worker') }
     const newcomer = await createPeerOver({ clock: calendar }, options)
     t.teardown(() => newcomer.stop())
     t.equal(newcomer.role, 'worker', 'and takes in newcomers')
@@ -196,14 +196,14 @@ t.test(
   { timeout: 180_000 },
   async (t) => {
     const [leaders, others] = [new Calendar(), new Calendar()]
-    const first = await createPeerOver({ clock: leaders }, { name: 'm1', timing: quick })
+    const first = await createPeerOver({ clock: leaders }, { name: 'm1' })
     t.teardown(() => first.stop())
     const join = await first.invite('worker')
     const dir = freshDir(t)
     const said: string[] = []
     const hear = (about: object, words: string): number => said.push(`${JSON.stringify(about)} ${words}`)
     const logger = { debug: hear, info: hear, warn: hear, error: hear }
-    const worker = await createPeerOver({ clock: others }, { name: 'w1', dir, join, timing: quick, logger })
+    const worker = await createPeerOver({ clock: others }, { name: 'w1', dir, join, logger })
     t.teardown(() => worker.stop())
     const certificate = async (): Promise<Uint8Array | undefined> => (await new KeyStore(dir).read(undefined))?.certificate
     const before = await certificate()
@@ -211,7 +211,7 @@ t.test(
     leaders.turn(10 * dayMs)
     const day = (clock: Calendar): string => new Date(clock.wallMs()).toISOString().slice(0, 10)
     const names = new RegExp(`a manager whose clock says ${day(leaders)}.*this machine’s clock says ${day(others)}`)
-    const joining = createPeerOver({ clock: others }, { name: 'w2', dir: freshDir(t), join, timing: quick })
+    const joining = createPeerOver({ clock: others }, { name: 'w2', dir: freshDir(t), join })
     await t.rejects(joining, { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: names })
 
     await first.nodes.promote('w1')
@@ -222,7 +222,7 @@ t.test(
     leaders.turn(-10 * dayMs)
     await eventually('it is one', async () => worker.role === 'manager')
     await worker.kv.put('still', 'one cluster')
-    const newcomer = await createPeerOver({ clock: others }, { name: 'w3', dir: freshDir(t), join, timing: quick })
+    const newcomer = await createPeerOver({ clock: others }, { name: 'w3', dir: freshDir(t), join })
     t.teardown(() => newcomer.stop())
     t.equal(newcomer.role, 'worker')
   },

@@ -4,11 +4,11 @@ import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import type { Clock } from '../../lib/base/clock.js'
 import { systemClock } from '../../lib/base/system.js'
-import { connect, createPeer, isSkeinError, type Peer } from '../../lib/index.js'
+import { connect, isSkeinError, type Peer } from '../../lib/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
 import { Credentials, formatJoinString, KeyStore, parseJoinString } from '../../lib/security/index.js'
-import { eventually, freshDir, quick, startPeer, type Teardown } from './support.js'
+import { createPeer, eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 /** Three managers, with a directory each. */
 async function managers(t: Teardown): Promise<{ readonly peers: Peer[]; readonly dirs: string[] }> {
@@ -132,7 +132,7 @@ t.test('a manager demoted while offline continues as a worker', { timeout: 180_0
   await away.stop()
   await asked.nodes.demote(away.id)
   await eventually('it is a worker on record', async () => (await asked.nodes.get(away.id)).role === 'worker')
-  const back = await createPeer({ dir, timing: quick })
+  const back = await createPeer({ dir })
   t.teardown(() => back.stop())
   await eventually('it knows', async () => back.role === 'worker')
   t.notOk(existsSync(join(dir, 'raft')))
@@ -239,7 +239,7 @@ class CountingClock implements Clock {
 t.test('a manager stopped in the middle of its demotion leaves no timer behind', async (t) => {
   const m1 = await startPeer(t, { name: 'm1' })
   const clock = new CountingClock()
-  const m2 = await createPeerOver({ clock }, { name: 'm2', timing: quick, join: await m1.invite('manager') })
+  const m2 = await createPeerOver({ clock }, { name: 'm2', join: await m1.invite('manager') })
   t.teardown(() => m2.stop())
   await becomes(m1, 'm1,m2', ['leader', 'voter'])
   t.ok(clock.pending > 0)
@@ -322,16 +322,16 @@ t.test('clients connect through a peer at every moment of its demotion and promo
 
 t.test('an operator who reached a worker while the manager was away operates again once that is back', async (t) => {
   const dir = freshDir(t)
-  const manager = await startPeer(t, { dir, timing: quick })
+  const manager = await startPeer(t, { dir })
   const { address } = manager
-  const worker = await startPeer(t, { join: await manager.invite('worker'), timing: quick })
+  const worker = await startPeer(t, { join: await manager.invite('worker') })
   const client = await connect((await manager.invite('manager')).replace(address, `${address},${worker.address}`))
   t.teardown(() => client.stop())
   await client.configs.create({ name: 'before', data: '1' })
   await manager.stop()
   const asked = await client.services.list({}, { deadlineMs: 1_000 }).catch((error: unknown) => error)
   t.type(asked, Error, 'only the worker is there')
-  await startPeer(t, { dir, listen: address, timing: quick })
+  await startPeer(t, { dir, listen: address })
   await client.configs.create({ name: 'after', data: '2' })
 })
 

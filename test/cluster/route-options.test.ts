@@ -11,7 +11,8 @@ import { WebSocket } from 'ws'
 import { silentLogger } from '../../lib/base/logger.js'
 import { connect, createPeer, type Route } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
-import { converged, deploy, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { converged, deploy } from '../support/reach.js'
 import { selfSigned } from '../support/self-signed.js'
 import { begin, get } from '../support/web.js'
 
@@ -51,8 +52,8 @@ async function secureAuth(key: string) {
   return { url: `https://127.0.0.1:${(server.address() as AddressInfo).port}` }
 }
 
-const [near, far, httpPort] = ['127.0.29.1', '127.0.29.2', await unusedPort()]
-const httpsPort = await unusedPort()
+const [near, far, httpPort] = ['127.0.29.1', '127.0.29.2', await freePort()]
+const httpsPort = await freePort()
 const shared = { httpPort, httpsPort, logger: silentLogger }
 const a = await createPeer({ ...shared, name: 'a', listen: `${near}:0`, publishAddress: near })
 const b = await createPeer({ ...shared, name: 'b', listen: `${far}:0`, publishAddress: far, join: await a.invite('worker') })

@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
 import { connect, processDriver, restoreBackup } from '../../lib/index.js'
+import { freePorts } from '../support/ports.js'
 import { get, webTask } from '../support/web.js'
 import { type ReleasePeer, ReleaseYard, unpack, withoutSecondRelease, writer } from './releases.js'
-import { eventually, freePorts, freshDir, startPeer } from './support.js'
+import { eventually, freshDir, startPeer } from './support.js'
 
 t.setTimeout(600_000)
 const needs = { skip: withoutSecondRelease, timeout: 240_000 }

@@ -8,7 +8,7 @@ import type { Peer, PeerOptions, ServiceSpec } from '../../lib/index.js'
 import { WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { valueBytesMax } from '../../lib/store/nouns/kv/ops.js'
-import { eventually, freshDir, quick, type Teardown } from './support.js'
+import { eventually, freshDir, type Teardown } from './support.js'
 import { filesUnder, filesWith, hasTrace, Recorder, tracesOf } from './traces.js'
 
 /** Long and without repeats: no compression of a database could hide them. */
@@ -34,7 +34,7 @@ async function heardPeer(t: Teardown, options: PeerOptions): Promise<Place> {
   const recorder = new Recorder()
   const transport = recorder.over(new WsTransport({ clock: systemClock }))
   const drivers = [inlineDriver({ functions: { reading, idle } })]
-  const peer = await createPeerOver({ transport }, { timing: quick, datagrams: false, drivers, ...options })
+  const peer = await createPeerOver({ transport }, { datagrams: false, drivers, ...options })
   t.teardown(() => peer.stop())
   return { peer, recorder }
 }

@@ -8,7 +8,7 @@ import { foundCluster } from '../../lib/cli/demo/story.js'
 import { type Cluster, connect } from '../../lib/index.js'
 import { payloadBytesMax } from '../../lib/model/payload.js'
 import { openFleet } from '../support/fleet.js'
-import { eventually, freshDir, quick, startPeer } from './support.js'
+import { eventually, freshDir, startPeer } from './support.js'
 import { filesWith, hasTrace } from './traces.js'
 
 /** Long and without repeats: no compression of a database could hide it. */
@@ -34,7 +34,7 @@ t.test(
     const write = (...words: unknown[]): void => void logged.push(words)
     const logger = { debug: write, info: write, warn: write, error: write }
     const dirs = [freshDir(t), freshDir(t), freshDir(t)] as const
-    const manager = await startPeer(t, { name: 'm1', dir: dirs[0], availability: 'drain', timing: quick, logger })
+    const manager = await startPeer(t, { name: 'm1', dir: dirs[0], availability: 'drain', logger })
     const join = await manager.invite('worker')
     const worker = await startPeer(t, { name: 'w1', dir: dirs[1], join, logger })
     const other = await startPeer(t, { name: 'w2', dir: dirs[2], join, logger })

@@ -9,7 +9,7 @@ import t from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { joinCluster } from '../../lib/client/connection/join-requests.js'
 import { readRenewAnswer } from '../../lib/contract/peers/join.js'
-import { connect, createPeer } from '../../lib/index.js'
+import { connect } from '../../lib/index.js'
 import { LinkPool } from '../../lib/overlay/transport/index.js'
 import {
   Credentials,
@@ -22,7 +22,7 @@ import {
   provePossession,
   trustOfToken,
 } from '../../lib/security/index.js'
-import { eventually, freshDir, quick, startPeer } from './support.js'
+import { createPeer, eventually, freshDir, startPeer } from './support.js'
 
 /** Every file under a directory. */
 function files(dir: string): string[] {
@@ -38,7 +38,7 @@ t.test('a root rotation interrupts nothing, and a node that was offline reconnec
   const asWorker = await first.invite('worker')
   const second = await startPeer(t, { name: 'm2', dir: dirs.m2, join: await first.invite('manager') })
   const worker = await startPeer(t, { name: 'w1', join: asWorker })
-  const sleeper = await createPeer({ name: 'w2', dir: dirs.away, join: asWorker, timing: quick })
+  const sleeper = await createPeer({ name: 'w2', dir: dirs.away, join: asWorker })
   await sleeper.stop()
   await eventually('w2 is down', async () => (await first.nodes.get('w2')).state === 'down')
   const before = await first.ca.show()
@@ -168,7 +168,7 @@ t.test('a rotated token is refused as revoked, and nodes that joined with it sta
   const next = await peer.tokens.rotate('worker')
   t.not(next, old)
   t.equal(next, await peer.invite('worker'))
-  await t.rejects(createPeer({ join: old, timing: quick }), { code: 'ERR_SKEIN_BAD_JOIN_SECRET', detail: { part: 'revoked' } })
+  await t.rejects(createPeer({ join: old }), { code: 'ERR_SKEIN_BAD_JOIN_SECRET', detail: { part: 'revoked' } })
   await t.rejects(connect(old), { code: 'ERR_SKEIN_BAD_JOIN_SECRET', detail: { part: 'revoked' } })
   await worker.kv.put('a', '1')
   t.equal((await startPeer(t, { name: 'w2', join: next })).role, 'worker')
@@ -204,7 +204,7 @@ t.test(
 
 t.test('a passphrase encrypts the keys and is needed to restart the same peer', { timeout: 180_000 }, async (t) => {
   const dir = freshDir(t)
-  const peer = await createPeer({ dir, passphrase: 'open sesame', timing: quick })
+  const peer = await createPeer({ dir, passphrase: 'open sesame' })
   const { id } = peer
   await peer.kv.put('a', '1')
   await peer.stop()
@@ -217,7 +217,7 @@ t.test('a passphrase encrypts the keys and is needed to restart the same peer', 
 
 t.test('tokens and root keys are encrypted at rest, and only the owner can read key files', { timeout: 180_000 }, async (t) => {
   const dir = freshDir(t)
-  const peer = await createPeer({ dir, timing: quick })
+  const peer = await createPeer({ dir })
   const secrets = [await peer.invite('worker'), await peer.invite('manager')].map((text) => parseJoinString(text).token.secret)
   await peer.tokens.rotate('worker')
   const control = join(dir, 'control.json')
@@ -239,7 +239,7 @@ t.test('a stolen join token cannot take a node’s place', { timeout: 180_000 },
   const peer = await startPeer(t, { name: 'm1' })
   const string = await peer.invite('worker')
   const dir = freshDir(t)
-  const worker = await createPeer({ name: 'w1', dir, join: string, timing: quick })
+  const worker = await createPeer({ name: 'w1', dir, join: string })
   const { id } = worker
   await worker.stop()
   const { token, addresses } = parseJoinString(string)
@@ -334,7 +334,7 @@ t.test('workers learn of a removed node from their manager and refuse it too', {
   const string = await peer.invite('worker')
   const worker = await startPeer(t, { name: 'w1', join: string })
   const dir = freshDir(t)
-  const bad = await createPeer({ name: 'w2', dir, join: string, timing: quick })
+  const bad = await createPeer({ name: 'w2', dir, join: string })
   const { id } = bad
   await bad.stop()
   await eventually('it is down', async () => (await peer.nodes.get('w2')).state === 'down')

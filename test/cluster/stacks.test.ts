@@ -119,25 +119,17 @@ secrets: {key: {file: key.txt}}`
 /** A manager in a child process, so that it can be killed. */
 const founder = `
 const { createPeer } = await import(process.argv[1])
-const peer = await createPeer({ dir: process.argv[2], availability: 'drain', timing: JSON.parse(process.argv[3]) })
+const peer = await createPeer({ dir: process.argv[2], availability: 'drain' })
 process.send(await peer.invite('manager'))
 process.once('disconnect', () => process.exit())
 `
 
 t.test('a deploy goes on when the leader dies between two of its writes', { timeout: 180_000 }, async (t) => {
-  const timing = { tickMs: 50, electionTicks: 20 }
-  const args = [
-    '--input-type=module',
-    '-e',
-    founder,
-    import.meta.resolve('../../lib/index.js'),
-    freshDir(t),
-    JSON.stringify(timing),
-  ]
+  const args = ['--input-type=module', '-e', founder, import.meta.resolve('../../lib/index.js'), freshDir(t)]
   const leader = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   t.teardown(() => leader.kill('SIGKILL'))
   const [join] = (await once(leader, 'message')) as [string]
-  const others = await Promise.all([2, 3].map(() => startPeer(t, { timing, join, dir: freshDir(t), drivers: drivers() })))
+  const others = await Promise.all([2, 3].map(() => startPeer(t, { join, dir: freshDir(t), drivers: drivers() })))
   const [second] = others as [Peer, Peer]
   await eventually('three voters', async () => (await second.clusterStatus()).quorum.voters === 3)
   const client = await connect(await second.invite('manager'))

@@ -4,7 +4,7 @@ import t from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { askCredential, joinCluster } from '../../lib/client/connection/join-requests.js'
 import { methods } from '../../lib/contract/authorize.js'
-import { connect, createPeer, isSkeinError, type Peer, SkeinError } from '../../lib/index.js'
+import { connect, isSkeinError, type Peer, SkeinError } from '../../lib/index.js'
 import { type Link, LinkPool } from '../../lib/overlay/transport/index.js'
 import {
   Credentials,
@@ -14,7 +14,7 @@ import {
   parseJoinString,
   trustOfToken,
 } from '../../lib/security/index.js'
-import { eventually, freshDir, quick, startPeer, type Teardown } from './support.js'
+import { createPeer, eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 t.setTimeout(180_000)
 
@@ -150,7 +150,7 @@ t.test('a worker that restarts without managers still refuses removed nodes', as
   await worker.stop()
   await manager.stop()
   const over = new AbortController()
-  const alone = createPeer({ dir, timing: quick, signal: over.signal })
+  const alone = createPeer({ dir, signal: over.signal })
   const stopped = t.rejects(alone, 'it never finds a manager')
   const answer = async (): Promise<unknown> => {
     const said = await pool.dial(worker.address).catch((error: unknown) => error)

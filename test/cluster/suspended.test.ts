@@ -2,13 +2,12 @@
 import t from 'tap'
 import { systemClock } from '../../lib/base/system.js'
 import { connect, type Peer, type PeerOptions, type ServiceSpec } from '../../lib/index.js'
-import { UdpSocket } from '../../lib/overlay/datagram/index.js'
-import { tcpTriage } from '../../lib/overlay/swim/index.js'
-import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
+import { LinkFaults } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
 import { formatJoinString, parseJoinString } from '../../lib/security/index.js'
 import { Laptop } from './laptop.js'
-import { eventually, quick, type Teardown } from './support.js'
+import { realNetwork, withFaults } from './places.js'
+import { eventually, type Teardown } from './support.js'
 
 t.setTimeout(240_000)
 
@@ -26,12 +25,8 @@ class Town {
   async add(options: PeerOptions): Promise<Peer> {
     const faults = new LinkFaults()
     this.#faults.push(faults)
-    const network = {
-      transport: faults.over(new WsTransport({ clock: systemClock })),
-      datagrams: async (address: string) => faults.losing(await UdpSocket.bind(address)),
-      triage: faults.trying(tcpTriage(systemClock), systemClock),
-    }
-    const peer = await createPeerOver(network, { timing: quick, ...options })
+    const network = withFaults(realNetwork(systemClock), faults)
+    const peer = await createPeerOver(network, { ...options })
     this.#t.teardown(() => peer.stop())
     return peer
   }

@@ -9,7 +9,8 @@ import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { connect, createPeer, inlineDriver, type Peer, processDriver } from '../../lib/index.js'
 import { fakeWorld, run } from '../cli/fake-world.js'
 import { eventually } from '../support/engine.js'
-import { deploy, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { deploy } from '../support/reach.js'
 import { begin, get } from '../support/web.js'
 
 if (process.platform !== 'linux') {
@@ -19,7 +20,7 @@ if (process.platform !== 'linux') {
 t.setTimeout(600_000)
 const slow = { timeout: 200_000 }
 const doors = ['127.0.42.1', '127.0.42.2', '127.0.42.3'] as const
-const [httpPort, published] = [await unusedPort(), await unusedPort()]
+const [httpPort, published] = [await freePort(), await freePort()]
 const idle = async ({ signal }: { readonly signal: AbortSignal }) => void (await once(signal, 'abort'))
 const peers: Peer[] = []
 for (const [index, door] of doors.entries())

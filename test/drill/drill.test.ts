@@ -9,7 +9,8 @@ import { drillObstacle } from './real.js'
 import { projectDir } from './site/software.js'
 
 const dockerd = process.env.SKEIN_TEST_DOCKERD
-const skip = drillObstacle() ?? (dockerd === undefined && 'needs an engine with containerd’s store: npm test -- --engine DIR')
+const skip =
+  drillObstacle() ?? (dockerd === undefined && 'needs an engine with containerd’s store: npm run test:system -- --engine DIR')
 const timeout = 580_000
 t.setTimeout(timeout)
 

@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { connect, makeFoundingToken } from '../../lib/index.js'
-import { eventually, freePorts, freshDir, type Teardown } from '../cluster/support.js'
+import { eventually, freshDir, type Teardown } from '../cluster/support.js'
+import { freePorts } from '../support/ports.js'
 
 t.setTimeout(240_000)
 

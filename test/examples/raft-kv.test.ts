@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { eventually, freshDir, type Teardown } from '../cluster/support.js'
+import { freePorts } from '../support/ports.js'
 
 // Compiled to dist/test/examples/.
 const serverFile = fileURLToPath(new URL('../../../examples/raft-kv/server.mjs', import.meta.url))
@@ -136,12 +136,4 @@ async function leaderOf(members: readonly Member[]): Promise<Member> {
     if (answer.status === 204) return member
   }
   throw new Error('nobody leads')
-}
-
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as { readonly port: number }).port)
-  await Promise.all(servers.map((server) => once(server.close(), 'close')))
-  return ports
 }

@@ -4,8 +4,9 @@ import { once } from 'node:events'
 import t from 'tap'
 import { WebSocket } from 'ws'
 import { makeFoundingToken } from '../../lib/index.js'
-import { eventually, freePorts, type Teardown } from '../cluster/support.js'
+import { eventually, type Teardown } from '../cluster/support.js'
 import { page, root } from '../documents.js'
+import { freePorts } from '../support/ports.js'
 
 async function startThree(t: Teardown, ...args: string[]) {
   const ports = await freePorts(6)

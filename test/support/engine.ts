@@ -61,7 +61,7 @@ export class Lab {
   readonly #name: string
   #machines = 0
   #registries = 0
-  #shared: Promise<TestEngine> | undefined
+  readonly #shared: { here?: Promise<TestEngine>; far?: Promise<TestEngine> } = {}
 
   constructor(name: string) {
     this.#name = name
@@ -78,13 +78,26 @@ export class Lab {
     return this.here.startEngine(options)
   }
 
-  /** One engine with busybox for the files that scripts/test/suites.mjs runs in one process. Each must leave it empty. */
-  sharedEngine(): Promise<TestEngine> {
-    this.#shared ??= this.startEngine().then(async (engine) => {
-      await engine.importBusybox()
+  /**
+   * An engine for the files that scripts/test/suites.mjs runs in one process. It has busybox, and no container, volume or network
+   * of an earlier file. The `far` engine is on a machine of its own, and has the very same image.
+   */
+  async sharedEngine(place: 'here' | 'far' = 'here'): Promise<TestEngine> {
+    const engine = await this.#sharedAt(place)
+    const { docker } = engine
+    for (const { Id } of await docker.listContainers({ all: true })) await docker.getContainer(Id).remove({ force: true })
+    for (const { Name } of (await docker.listVolumes()).Volumes ?? []) await docker.getVolume(Name).remove()
+    await docker.pruneNetworks()
+    return engine
+  }
+
+  #sharedAt(place: 'here' | 'far'): Promise<TestEngine> {
+    this.#shared[place] ??= (place === 'here' ? this.here : this.addMachine()).startEngine().then(async (engine) => {
+      if (place === 'here') await engine.importBusybox()
+      else await text(await engine.docker.loadImage(await (await this.#sharedAt('here')).docker.getImage('busybox').get()))
       return engine
     })
-    return this.#shared
+    return this.#shared[place]
   }
 
   /** A network namespace on the lab's bridge, with the address 10.99.0.N. */

@@ -7,7 +7,7 @@ import { globalAgent } from 'node:https'
 import { join } from 'node:path'
 import { decode, encode } from 'dns-packet'
 import { eventually } from './engine.js'
-import { unusedPort } from './reach.js'
+import { freePort } from './ports.js'
 import { selfSigned } from './self-signed.js'
 import { get } from './web.js'
 
@@ -38,7 +38,7 @@ export async function startPebble(
   })
   await once(dns.bind(0, '127.0.0.1'), 'listening')
   const [ca, certificate, config] = [selfSigned(`IP:${host}`), join(dir, 'tls.pem'), join(dir, 'pebble.json')]
-  const management = `${host}:${await unusedPort()}`
+  const management = `${host}:${await freePort()}`
   const pebble = {
     listenAddress: `${host}:${port}`,
     managementListenAddress: management,

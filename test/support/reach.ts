@@ -1,7 +1,7 @@
 /** A small server to run as a task, and clients for it. */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { connect, createServer, type Socket } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import type { Peer, ServiceSpec } from '../../lib/index.js'
 
 /** Greets each TCP client with its task id and then echoes. Answers each datagram with the id and the datagram. SIGTERM kills it. */
@@ -15,15 +15,6 @@ const udp = require('dgram').createSocket('udp4', (data, from) => udp.send(id + 
 udp.bind(Number(PORT), '127.0.0.1')`
 
 export const echoTask = { command: [process.execPath, '-e', echo] }
-
-/** A free port below those that skein and the kernel hand out. */
-export async function unusedPort(): Promise<number> {
-  for (;;) {
-    const port = 10_000 + Math.floor(Math.random() * 10_000)
-    const server = createServer().listen(port, '127.0.0.1')
-    if (await once(server, 'listening').catch(() => false)) return await new Promise((done) => server.close(() => done(port)))
-  }
-}
 
 export async function converged(peer: Peer, name: string): Promise<void> {
   for await (const _ of peer.services.converge(name, { monitorMs: 0, timeoutMs: 120_000 }));

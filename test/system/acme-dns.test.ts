@@ -6,7 +6,7 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { createPeer, type PeerOptions } from '../../lib/index.js'
 import { eventually } from '../support/engine.js'
 import { hasPebble, startPebble } from '../support/pebble.js'
-import { unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
 import { get } from '../support/web.js'
 
 /** Keeps each record as a file, as a script for lego's exec provider would keep it in a zone. */
@@ -24,7 +24,7 @@ t.test('wildcards are ordered by dns-01 with an external account', { skip: !hasP
   const dir = t.testdir({ hook })
   const at = (name: string) => join(dir, name)
   const record = (name: string) => at(`_acme-challenge.${name}.txt`)
-  const [acmePort, httpsPort, hmacKey] = [await unusedPort(), await unusedPort(), randomBytes(32).toString('base64url')]
+  const [acmePort, httpsPort, hmacKey] = [await freePort(), await freePort(), randomBytes(32).toString('base64url')]
   const texts = (name: string) => (existsSync(at(`${name}.txt`)) ? [readFileSync(at(`${name}.txt`), 'utf8')] : [])
   const pebble = await startPebble(dir, acmePort, 1, {}, '127.0.0.1', { texts, accounts: { customer: hmacKey } })
   const plain = { directory: `https://127.0.0.1:${acmePort}/dir`, externalAccount: { keyId: 'customer', hmacKey }, dnsWaitMs: 0 }

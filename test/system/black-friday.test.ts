@@ -5,7 +5,7 @@ import { clientUrl } from '../../lib/cli/demo/observe.js'
 import { connect } from '../../lib/index.js'
 import { eventually } from '../cluster/support.js'
 import { openFleet } from '../support/fleet.js'
-import { unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
 import { get } from '../support/web.js'
 
 /** Fifty copies of Node would take gigabytes. */
@@ -20,7 +20,7 @@ const dyingMs = 1_000
 t.test('Black Friday', { skip: hasPerl ? false : 'needs Linux and perl', timeout: 300_000 }, async (t) => {
   const fleet = await openFleet()
   t.teardown(() => fleet.stop())
-  const port = await unusedPort()
+  const port = await freePort()
   const addressOf = (name: string): string => `127.0.44.${name.slice(1)}`
   const start = (name: string, join?: string) =>
     fleet.start(fleet.add(name, 'manager'), join, [

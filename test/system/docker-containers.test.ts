@@ -11,8 +11,7 @@ import { enterLab, eventually } from '../support/engine.js'
 import { cliFile } from '../support/lab-peer.js'
 
 const lab = await enterLab()
-const engine = await lab.startEngine()
-await engine.importBusybox()
+const engine = await lab.sharedEngine()
 const { socket, docker } = engine
 const dir = lab.dir()
 const a = await createPeer({ name: 'a', dir, drivers: [dockerDriver({ socket })] })

@@ -6,10 +6,8 @@ import { enterLab, eventually } from '../support/engine.js'
 
 t.setTimeout(600_000)
 const lab = await enterLab()
-const engines = await Promise.all([lab.startEngine(), lab.addMachine().startEngine()])
+const engines = await Promise.all([lab.sharedEngine(), lab.sharedEngine('far')])
 const [near, far] = engines
-await near.importBusybox()
-for await (const _ of await far.docker.loadImage(await near.docker.getImage('busybox').get()));
 const manager = await createPeer({ name: 'm', dir: lab.dir(), drivers: [dockerDriver({ socket: near.socket })] })
 const invite = await manager.invite('worker')
 const worker = await createPeer({

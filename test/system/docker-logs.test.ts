@@ -3,8 +3,7 @@ import { createPeer, dockerDriver } from '../../lib/index.js'
 import { enterLab, eventually } from '../support/engine.js'
 
 const lab = await enterLab()
-const engine = await lab.startEngine()
-await engine.importBusybox()
+const engine = await lab.sharedEngine()
 const dir = lab.dir()
 const start = () => createPeer({ name: 'a', dir, drivers: [dockerDriver({ socket: engine.socket })] })
 let peer = await start()

@@ -11,7 +11,8 @@ import { createPeer } from '../../lib/index.js'
 import { parseProxyHeader } from '../../lib/ingress/proxy/proxy-protocol.js'
 import { launchBrowser, noBrowser } from '../support/browser.js'
 import { eventually } from '../support/engine.js'
-import { deploy, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { deploy } from '../support/reach.js'
 import { selfSigned } from '../support/self-signed.js'
 import { get } from '../support/web.js'
 
@@ -31,7 +32,7 @@ new (require(process.argv[1]).Server)({ server }).on('connection', (ws) => ws.se
 const echo = `require('net').createServer((socket) => socket.on('error', () => {}).pipe(socket)).listen(process.env.PORT, '127.0.0.1')`
 
 const [node, balancer, client] = ['127.0.31.1', '127.0.31.2', '127.0.31.3']
-const [httpPort, httpsPort, published] = [await unusedPort(), await unusedPort(), await unusedPort()]
+const [httpPort, httpsPort, published] = [await freePort(), await freePort(), await freePort()]
 const peer = await createPeer({ listen: `${node}:0`, httpPort, httpsPort, trustedProxies: [balancer], logger: silentLogger })
 t.teardown(() => peer.stop({ timeoutMs: 0 }))
 const ca = selfSigned(`IP:${node},DNS:safe.test`)

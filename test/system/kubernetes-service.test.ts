@@ -1,10 +1,11 @@
 // A service's life through the kubernetes driver: two nodes outside Kubernetes, and the manual's peer inside.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { freePorts, startPeer } from '../cluster/support.js'
+import { startPeer } from '../cluster/support.js'
 import { eventually } from '../support/engine.js'
 import { enterKube } from '../support/kube.js'
 import { joinKubernetes, privateImage } from '../support/kube-peer.js'
+import { freePorts } from '../support/ports.js'
 import { get } from '../support/web.js'
 
 const kube = await enterKube()

@@ -49,7 +49,7 @@ await peer.stop()
 `
 
 t.test('a project that has only skein pulls, builds, runs, reads logs and runs commands', async (t) => {
-  const [engine, registry] = await Promise.all([lab.startEngine(), lab.startRegistry()])
+  const [engine, registry] = await Promise.all([lab.sharedEngine(), lab.startRegistry()])
   const base = `${registry.address}/base:1`
   for (const name of [base, `${base}-other`]) {
     await engine.importBusybox(name)

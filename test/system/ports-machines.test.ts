@@ -14,8 +14,7 @@ import { ask, deploy, echoTask, greet } from '../support/reach.js'
 const lab = await enterLab()
 t.setTimeout(300_000)
 const library = fileURLToPath(new URL('../../npm/index.js', import.meta.url))
-const engine = await lab.startEngine()
-await engine.importBusybox()
+const engine = await lab.sharedEngine()
 const [near, far] = [lab.here, lab.addMachine()]
 const drivers = [dockerDriver({ socket: engine.socket }), processDriver()]
 const peer = await startPeer(t, { dir: lab.dir(), listen: `${near.address}:0`, drivers })

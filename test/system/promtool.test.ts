@@ -8,7 +8,8 @@ import { parse } from 'yaml'
 import { createQueue } from '../../lib/queue/index.js'
 import { freshDir, startPeer } from '../cluster/support.js'
 import { eventually } from '../support/engine.js'
-import { deploy, unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
+import { deploy } from '../support/reach.js'
 import { selfSigned } from '../support/self-signed.js'
 import { get } from '../support/web.js'
 
@@ -29,7 +30,7 @@ function promtool(args: readonly string[], input = ''): readonly [number | null,
 }
 
 const monitoring = { listen: '127.0.0.1:0' }
-const [httpPort, closed] = [await unusedPort(), { httpPort: 0, httpsPort: 0 }]
+const [httpPort, closed] = [await freePort(), { httpPort: 0, httpsPort: 0 }]
 const timing = {}
 const first = await startPeer(t, {
   monitoring,

@@ -10,7 +10,7 @@ t.setTimeout(300_000)
 t.test('the quick start with a container answers, and leaves nothing in the engine', { skip, timeout: 300_000 }, async (t) => {
   const [, section = ''] = /## Quick start with a container\n(.*?)\n## /s.exec(read('README.md')) ?? []
   const [first = '', second = ''] = consoleBlocks(section)
-  const engine = await lab.startEngine()
+  const engine = await lab.sharedEngine()
   await engine.importBusybox('nginx:latest', {
     files: { '/www/index.html': 'served by the container\n' },
     changes: ['CMD ["sh", "-c", "trap exit TERM; httpd -f -h /www & wait"]'],

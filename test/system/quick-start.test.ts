@@ -1,11 +1,11 @@
 /** Runs the terminals of docs/start/processes.md as written. Only the port differs, because 8080 may be taken. */
 import t from 'tap'
 import { page } from '../documents.js'
-import { unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
 import { consoleBlocks, skip, type Terminal, terminalsOf } from './terminals.js'
 
 t.test('the quick start with processes ends at a URL that answers', { skip, timeout: 300_000 }, async (t) => {
-  const port = String(await unusedPort())
+  const port = String(await freePort())
   const [first = '', second = '', third = ''] = consoleBlocks(page('start/processes').replaceAll('8080', port))
   // A DOCKER_HOST that names no socket keeps the peers away from this machine's engine.
   const open = terminalsOf(t, { WEB_PORT: port, DOCKER_HOST: 'none' })

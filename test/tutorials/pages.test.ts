@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { page, root } from '../documents.js'
-import { unusedPort } from '../support/reach.js'
+import { freePort } from '../support/ports.js'
 import { fits, follow } from './reader.js'
 import { Terminal } from './terminal.js'
 
@@ -34,7 +34,7 @@ async function openTerminal(t: Test): Promise<{ terminals: Record<string, Termin
 
 t.test('app.md: three processes share their state, and outlive their leader', options, async (t) => {
   const { terminals, dir } = await openTerminal(t)
-  const ports = [await unusedPort(), await unusedPort(), await unusedPort()]
+  const ports = [await freePort(), await freePort(), await freePort()]
   const text = page('start/app')
     .replace(/:700([123])/g, (_, number) => `:${ports[number - 1]}`)
     .replace(/:700\$\{number\}/, `:\${[${ports}][number - 1]}`)

@@ -1,4 +1,4 @@
-/** The test of a range of seeds. CI's seeds are spread over several files, so that each file ends well within its time limit. */
+/** The test of a range of seeds. The seeds are spread over several files, so that each file ends well within its time limit. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
@@ -7,7 +7,7 @@ import t from 'tap'
 
 /** The seeds run in a process of their own, because tap's hooks on promises and the source maps slow them down. */
 export function holdSeeds(first: number, last: number): void {
-  const timeout = 1_790_000 // later seeds get only idle processor time
+  const timeout = 1_790_000
   t.setTimeout(timeout)
   t.test(`seeds ${first} to ${last} break no promise`, { timeout }, async (t) => {
     const main = fileURLToPath(new URL('../main.js', import.meta.url))

@@ -3,11 +3,9 @@ import { join } from 'node:path'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { runCoordinator } from '../../lib/coordination/node-cron.js'
-import { type Cluster, connect, type Replication, restoreBackup, writeBackup } from '../../lib/index.js'
+import { type Cluster, type Replication, restoreBackup, writeBackup } from '../../lib/index.js'
 import { codec, Ledger } from '../machines/ledger.js'
-import { eventually, freshDir, startPeer } from './support.js'
-
-t.setTimeout(600_000)
+import { connect, eventually, freshDir, startPeer } from './support.js'
 
 const machines = { ledger: (namespace: string) => (namespace === 'plain' ? undefined : new Ledger()) }
 const removed = { code: 'ERR_SKEIN_NOT_FOUND', message: /^namespace shop/ }

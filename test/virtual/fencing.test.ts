@@ -1,14 +1,11 @@
-/** Self-fencing over real links: a worker without confirmed leader contact stops a fenced task before its replacement starts. */
+/** Self-fencing: a worker without confirmed leader contact stops a fenced task before its replacement starts. */
 import t from 'tap'
-import { systemClock } from '../../lib/base/system.js'
 import { inlineDriver, type Peer, type PeerOptions, type ServiceSpec } from '../../lib/index.js'
-import { UdpSocket } from '../../lib/overlay/datagram/index.js'
-import { tcpTriage } from '../../lib/overlay/swim/index.js'
-import { LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
+import { LinkFaults } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
-import { eventually, quick, type Teardown } from './support.js'
-
-t.setTimeout(600_000)
+import { withFaults } from '../cluster/places.js'
+import { network } from './network.js'
+import { clock, eventually, type Teardown } from './support.js'
 
 /** What one function call did, by the clock that all peers of this process share. */
 interface Run {
@@ -37,24 +34,21 @@ class Town {
   async add(name: string, options: PeerOptions): Promise<Place> {
     const faults = new LinkFaults()
     const work = ({ signal, task }: { signal: AbortSignal; task: { id: string } }): Promise<void> => {
-      const run: Run = { task: task.id, node: name, beganMs: performance.now(), endedMs: undefined }
+      const run: Run = { task: task.id, node: name, beganMs: clock.now(), endedMs: undefined }
       this.runs.push(run)
       return new Promise((resolve) => {
         const end = (): void => {
-          run.endedMs = performance.now()
+          run.endedMs = clock.now()
           resolve()
         }
         signal.addEventListener('abort', end, { once: true })
       })
     }
-    const peer = await createPeerOver(
-      {
-        transport: faults.over(new WsTransport({ clock: systemClock })),
-        datagrams: async (address) => faults.losing(await UdpSocket.bind(address)),
-        triage: faults.trying(tcpTriage(systemClock), systemClock),
-      },
-      { name, timing: quick, drivers: [inlineDriver({ functions: { work } })], ...options },
-    )
+    const peer = await createPeerOver(withFaults(network, faults), {
+      name,
+      drivers: [inlineDriver({ functions: { work } })],
+      ...options,
+    })
     this.#t.teardown(() => peer.stop())
     const place = { peer, name, id: peer.status().node, faults }
     this.places.push(place)

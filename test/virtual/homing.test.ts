@@ -1,12 +1,8 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import type { Peer } from '../../lib/index.js'
-import { createPeerOver } from '../../lib/peer/peer.js'
 import { settleMs, spreadMs } from '../../lib/peer/session/rebalance.js'
-import { JumpingClock } from './jumping-clock.js'
-import { eventually, freshDir, quick, startPeer } from './support.js'
-
-t.setTimeout(240_000)
+import { eventually, freshDir, pass, startPeer } from './support.js'
 
 t.test('a worker returns to its restarted manager without losing its session or its task', async (t) => {
   const dirs = ['m1', 'm2', 'm3'].map((name) => ({ name, dir: freshDir(t), availability: 'drain' as const }))
@@ -14,18 +10,13 @@ t.test('a worker returns to its restarted manager without losing its session or 
   const managers: Peer[] = [await startPeer(t, first)]
   const join = await (managers[0] as Peer).invite('manager')
   for (const each of others) managers.push(await startPeer(t, { ...each, join }))
-  const clock = new JumpingClock()
-  const worker = await createPeerOver(
-    { clock },
-    { name: 'w1', timing: quick, join: await (managers[0] as Peer).invite('worker') },
-  )
-  t.teardown(() => worker.stop())
+  const worker = await startPeer(t, { name: 'w1', join: await (managers[0] as Peer).invite('worker') })
   await eventually('three voters', async () => managers[0]?.status().quorum.voters === 3)
 
   const weight = ({ id }: Peer): string => createHash('sha256').update(`${worker.id} ${id}`).digest('hex')
   const home = managers.reduce((one, other) => (weight(other) < weight(one) ? other : one))
   const asked = managers.find((manager) => manager !== home) as Peer
-  const task = { driver: 'process', command: ['sh', '-c', 'exec sleep 600'] }
+  const task = { driver: 'process', command: ['sleep', '600'] }
   await asked.services.create({ name: 'stay', mode: { replicas: 1 }, task })
   const running = async (): Promise<readonly string[]> => {
     const { items } = await asked.tasks.list({ service: 'stay' })
@@ -48,7 +39,7 @@ t.test('a worker returns to its restarted manager without losing its session or 
   const moves = (): unknown => worker.metrics().skein_session_moves_total
   await eventually('all three are in touch', async () => (await asked.clusterStatus()).quorum.reachable === 3)
   t.equal(moves(), 0, 'nothing is hurried')
-  clock.pass(settleMs + spreadMs)
+  await pass(settleMs + spreadMs)
   await eventually('it went home', async () => moves() === 1)
   await eventually('where it stays', async () => worker.metrics().skein_session_away === 0)
 

@@ -1,16 +1,16 @@
 /** A worker with more tasks, and more bytes of specs, than one message or a row for each could carry. */
 import t from 'tap'
-import { createPeer, inlineDriver } from '../../lib/index.js'
-import { eventually, quick } from './support.js'
+import { inlineDriver } from '../../lib/index.js'
+import { createPeer, eventually } from './support.js'
 
 const wait = ({ signal }: { signal: AbortSignal }) =>
   new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()))
 const idle = () => inlineDriver({ functions: { idle: wait } })
 
 t.test('a worker runs 30 MB of assignments, and every peer sees the endpoints of their tasks', async (t) => {
-  await using manager = await createPeer({ timing: quick, availability: 'drain' })
+  await using manager = await createPeer({ availability: 'drain' })
   const join = await manager.invite('worker')
-  await using first = await createPeer({ timing: quick, join, drivers: [idle()] })
+  await using first = await createPeer({ join, drivers: [idle()] })
   const task = { driver: 'inline', command: ['idle'], env: { LARGE: 'x'.repeat(100_000) } }
   const seen = new Set<string>()
   const watching = (async () => {
@@ -19,7 +19,7 @@ t.test('a worker runs 30 MB of assignments, and every peer sees the endpoints of
   })()
   await manager.services.create({ name: 'many', mode: { replicas: 300 }, task })
   await eventually('all run', async () => (await manager.services.get('many')).running === 300)
-  await using second = await createPeer({ timing: quick, join, drivers: [idle()] })
+  await using second = await createPeer({ join, drivers: [idle()] })
   for (const replicas of [301, 20]) {
     await manager.services.scale('many', replicas)
     const peers = replicas === 301 ? [manager, first, second] : [manager, first]

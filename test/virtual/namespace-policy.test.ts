@@ -1,10 +1,9 @@
-import '../support/short-watch.js'
 import { once } from 'node:events'
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { connect, inlineDriver } from '../../lib/index.js'
-import { eventually, freshDir, startPeer } from './support.js'
+import { inlineDriver } from '../../lib/index.js'
+import { connect, eventually, freshDir, startPeer } from './support.js'
 
 const drivers = [inlineDriver({ functions: { serve: async ({ signal }) => void (await once(signal, 'abort')) } })]
 const peer = await startPeer(t, { drivers })

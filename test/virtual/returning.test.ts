@@ -2,10 +2,8 @@
 import { copyFileSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { connect, createPeer, type Peer, type PeerOptions } from '../../lib/index.js'
-import { eventually, freePorts, freshDir, startPeer } from './support.js'
-
-t.jobs = 3
+import type { Peer, PeerOptions } from '../../lib/index.js'
+import { clock, connect, createPeer, eventually, freePorts, freshDir, startPeer } from './support.js'
 
 /** The URL that the CLI reads from the directory. */
 function controlUrl(dir: string): string {
@@ -29,38 +27,33 @@ async function rotateRoot(peer: Peer): Promise<void> {
   })
 }
 
-t.test(
-  'after a root was rotated, commands reach a manager and a worker by their directories',
-  { timeout: 180_000 },
-  async (t) => {
-    const [managersDir, workersDir] = [freshDir(t), freshDir(t)]
-    const manager = await startPeer(t, { dir: managersDir, name: 'm' })
-    await startPeer(t, { dir: workersDir, name: 'w', join: await manager.invite('worker') })
-    t.equal(await nodesSeenIn(managersDir), 2)
-    const before = controlUrl(managersDir)
-    const refusal = { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: /another one in its directory within seconds/ }
-    await using operator = await connect(before)
-    t.equal(
-      (await operator.ca.rotate()).roots.length,
-      2,
-      'the operator gets the response although the rotation invalidates its certificate',
-    )
-    await t.rejects(operator.nodes.list(), refusal)
-    await t.rejects(connect(before), {
-      code: 'ERR_SKEIN_BAD_CERTIFICATE',
-      message: /another one in its directory within seconds/,
-    })
-    const rotatedMs = performance.now()
-    await eventually('commands work before the old root is retired', async () => (await nodesSeenIn(managersDir)) === 2)
-    t.ok(performance.now() - rotatedMs < 10_000)
-    await eventually('the rotation is over', async () => (await manager.ca.show()).roots[1]?.state === 'retired')
-    for (const dir of [managersDir, workersDir]) await eventually('two nodes', async () => (await nodesSeenIn(dir)) === 2)
-  },
-)
+t.test('after a root was rotated, commands reach a manager and a worker by their directories', async (t) => {
+  const [managersDir, workersDir] = [freshDir(t), freshDir(t)]
+  const manager = await startPeer(t, { dir: managersDir, name: 'm' })
+  await startPeer(t, { dir: workersDir, name: 'w', join: await manager.invite('worker') })
+  t.equal(await nodesSeenIn(managersDir), 2)
+  const before = controlUrl(managersDir)
+  const refusal = { code: 'ERR_SKEIN_BAD_CERTIFICATE', message: /another one in its directory within seconds/ }
+  await using operator = await connect(before)
+  t.equal(
+    (await operator.ca.rotate()).roots.length,
+    2,
+    'the operator gets the response although the rotation invalidates its certificate',
+  )
+  await t.rejects(operator.nodes.list(), refusal)
+  await t.rejects(connect(before), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    message: /another one in its directory within seconds/,
+  })
+  const rotatedMs = clock.now()
+  await eventually('commands work before the old root is retired', async () => (await nodesSeenIn(managersDir)) === 2)
+  t.ok(clock.now() - rotatedMs < 10_000)
+  await eventually('the rotation is over', async () => (await manager.ca.show()).roots[1]?.state === 'retired')
+  for (const dir of [managersDir, workersDir]) await eventually('two nodes', async () => (await nodesSeenIn(dir)) === 2)
+})
 
 t.test(
   'a worker that was away while the root was rotated comes back with the new join string, with the old one, and with none',
-  { timeout: 180_000 },
   async (t) => {
     const dir = freshDir(t)
     const manager = await startPeer(t, { dir: freshDir(t), name: 'm' })
@@ -84,7 +77,6 @@ t.test(
 
 t.test(
   'a worker that was away for more rotations than the cluster remembers ends and says what helps, also with a new join string',
-  { timeout: 180_000 },
   async (t) => {
     const manager = await startPeer(t, { name: 'm' })
     const dir = freshDir(t)
@@ -101,7 +93,6 @@ t.test(
 
 t.test(
   'managers that all have other addresses now find each other by their join string, also by one whose token was revoked',
-  { timeout: 180_000 },
   async (t) => {
     const founder = { dir: freshDir(t) }
     const first = await startPeer(t, founder)
@@ -129,24 +120,20 @@ t.test(
   },
 )
 
-t.test(
-  'a node may change its name and role until it has joined, and keeps its last name by default',
-  { timeout: 180_000 },
-  async (t) => {
-    const manager = await startPeer(t, { name: 'm' })
-    const [managers, workers] = [await manager.invite('manager'), await manager.invite('worker')]
-    const dir = freshDir(t)
-    const refusal = { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'm' } }
-    await t.rejects(createPeer({ dir, name: 'm', join: managers }), refusal)
-    await t.rejects(createPeer({ dir, join: managers }), refusal)
-    const worker = await startPeer(t, { dir, name: 'w', join: workers, listen: 'none' })
-    t.match(worker, { name: 'w', role: 'worker' })
-    const { items } = await manager.nodes.list()
-    t.same(items.map(({ name }) => name).sort(), ['m', 'w'])
-  },
-)
+t.test('a node may change its name and role until it has joined, and keeps its last name by default', async (t) => {
+  const manager = await startPeer(t, { name: 'm' })
+  const [managers, workers] = [await manager.invite('manager'), await manager.invite('worker')]
+  const dir = freshDir(t)
+  const refusal = { code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'm' } }
+  await t.rejects(createPeer({ dir, name: 'm', join: managers }), refusal)
+  await t.rejects(createPeer({ dir, join: managers }), refusal)
+  const worker = await startPeer(t, { dir, name: 'w', join: workers, listen: 'none' })
+  t.match(worker, { name: 'w', role: 'worker' })
+  const { items } = await manager.nodes.list()
+  t.same(items.map(({ name }) => name).sort(), ['m', 'w'])
+})
 
-t.test('a directory without its identity refuses to start and keeps its keys', { timeout: 180_000 }, async (t) => {
+t.test('a directory without its identity refuses to start and keeps its keys', async (t) => {
   for (const role of ['manager', 'worker'] as const) {
     const dir = freshDir(t)
     const founder = await startPeer(t, { name: 'm', dir: role === 'manager' ? dir : freshDir(t) })
@@ -167,7 +154,7 @@ t.test('a directory without its identity refuses to start and keeps its keys', {
   }
 })
 
-t.test('a directory with the keys of another node starts neither of the two', { timeout: 180_000 }, async (t) => {
+t.test('a directory with the keys of another node starts neither of the two', async (t) => {
   const manager = await startPeer(t, { name: 'm' })
   const join = await manager.invite('worker')
   const [dir, othersDir] = [freshDir(t), freshDir(t)]
@@ -181,30 +168,26 @@ t.test('a directory with the keys of another node starts neither of the two', { 
   t.equal(back.id, other)
 })
 
-t.test(
-  'a node that was drained for its stop takes tasks again; one that an operator drained does not',
-  { timeout: 180_000 },
-  async (t) => {
-    const manager = await startPeer(t, { name: 'm' })
-    const dir = freshDir(t)
-    const join = await manager.invite('worker')
-    const availability = async (): Promise<string> => (await manager.nodes.get('w')).availability
-    await (await startPeer(t, { dir, name: 'w', join })).stop({ drain: true })
-    t.equal(await availability(), 'drain')
-    const back = await startPeer(t, { dir })
-    t.equal(await availability(), 'active')
-    await back.stop({ drain: true })
-    await manager.nodes.label('w', { seen: 'yes' })
-    const again = await startPeer(t, { dir })
-    t.equal(await availability(), 'active', 'a label says nothing of its tasks')
-    await again.stop({ drain: true })
-    await manager.nodes.drain('w')
-    await startPeer(t, { dir })
-    t.equal(await availability(), 'drain', 'an operator drained it meanwhile')
-  },
-)
+t.test('a node that was drained for its stop takes tasks again; one that an operator drained does not', async (t) => {
+  const manager = await startPeer(t, { name: 'm' })
+  const dir = freshDir(t)
+  const join = await manager.invite('worker')
+  const availability = async (): Promise<string> => (await manager.nodes.get('w')).availability
+  await (await startPeer(t, { dir, name: 'w', join })).stop({ drain: true })
+  t.equal(await availability(), 'drain')
+  const back = await startPeer(t, { dir })
+  t.equal(await availability(), 'active')
+  await back.stop({ drain: true })
+  await manager.nodes.label('w', { seen: 'yes' })
+  const again = await startPeer(t, { dir })
+  t.equal(await availability(), 'active', 'a label says nothing of its tasks')
+  await again.stop({ drain: true })
+  await manager.nodes.drain('w')
+  await startPeer(t, { dir })
+  t.equal(await availability(), 'drain', 'an operator drained it meanwhile')
+})
 
-t.test('a manager drained for its stop takes tasks again, even if it was demoted meanwhile', { timeout: 180_000 }, async (t) => {
+t.test('a manager drained for its stop takes tasks again, even if it was demoted meanwhile', async (t) => {
   const first = await startPeer(t, { name: 'm1', managers: 1 })
   const dir = freshDir(t)
   const availability = async (): Promise<string> => (await first.nodes.get('m2')).availability

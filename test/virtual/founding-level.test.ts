@@ -3,7 +3,7 @@ import { makeFoundingToken } from '../../lib/index.js'
 import { freePorts, freshDir, startPeer } from './support.js'
 
 // Several founders begin at level 1. The level rises once all of them have registered.
-t.test('the first calls of each founder may need the highest level', { timeout: 180_000 }, async (t) => {
+t.test('the first calls of each founder may need the highest level', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const join = `skein://${makeFoundingToken()}@${addresses.join(',')}`
   const results = await Promise.all(

@@ -1,8 +1,8 @@
 /** One manager is cut off from the other managers. Clients and workers that still reach it must switch to another manager. */
 import t from 'tap'
-import { type Client, connect } from '../../lib/index.js'
-import { found, leaderOf, type Place, split, type Town } from './places.js'
-import { eventually, type Teardown } from './support.js'
+import type { Client } from '../../lib/index.js'
+import { leaderOf, type Place, split, type Town } from '../cluster/places.js'
+import { connect, eventually, startCluster, type Teardown } from './support.js'
 
 async function rolesOf(town: Town): Promise<{ readonly leader: Place; readonly cut: Place; readonly third: Place }> {
   const leader = await leaderOf(town)
@@ -41,8 +41,8 @@ async function keysTold(
   return { seen, end }
 }
 
-t.test('calls and watches move from a manager without a leader to one that has one', { timeout: 180_000 }, async (t) => {
-  const town = await found(t, 3, 1)
+t.test('calls and watches move from a manager without a leader to one that has one', async (t) => {
+  const town = await startCluster(t, { managers: 3, workers: 1 })
   const { leader, cut } = await rolesOf(town)
   const client = await clientOf(t, town, cut)
   t.equal((await client.clusterStatus()).node, cut.peer.id)
@@ -63,30 +63,26 @@ t.test('calls and watches move from a manager without a leader to one that has o
   await end()
 })
 
-t.test(
-  'the app of a manager that is cut off from the leader alone goes on through another one',
-  { timeout: 180_000 },
-  async (t) => {
-    const town = await found(t, 3, 0)
-    const { leader, cut } = await rolesOf(town)
-    const { seen, end } = await keysTold(t, cut.peer, leader)
-    const heal = split([cut], [leader])
-    await eventually('it is without a leader', async () => (await cut.peer.clusterStatus()).leader === undefined)
-    await leader.peer.kv.put('written-meanwhile', '1')
-    await cut.peer.kv.put('by-its-app', '1')
-    t.equal((await cut.peer.nodes.list()).stale, false)
-    await eventually('the watch goes on', async () => seen.length >= 3)
-    t.same(seen, ['before', 'written-meanwhile', 'by-its-app'], 'each once, in order')
-    heal()
-    await eventually('it knows the leader again', async () => (await cut.peer.clusterStatus()).leader !== undefined)
-    await cut.peer.kv.put('after', '1')
-    await eventually('the watch delivers the later change', async () => seen.at(-1) === 'after')
-    await end()
-  },
-)
+t.test('the app of a manager that is cut off from the leader alone goes on through another one', async (t) => {
+  const town = await startCluster(t, { managers: 3 })
+  const { leader, cut } = await rolesOf(town)
+  const { seen, end } = await keysTold(t, cut.peer, leader)
+  const heal = split([cut], [leader])
+  await eventually('it is without a leader', async () => (await cut.peer.clusterStatus()).leader === undefined)
+  await leader.peer.kv.put('written-meanwhile', '1')
+  await cut.peer.kv.put('by-its-app', '1')
+  t.equal((await cut.peer.nodes.list()).stale, false)
+  await eventually('the watch goes on', async () => seen.length >= 3)
+  t.same(seen, ['before', 'written-meanwhile', 'by-its-app'], 'each once, in order')
+  heal()
+  await eventually('it knows the leader again', async () => (await cut.peer.clusterStatus()).leader !== undefined)
+  await cut.peer.kv.put('after', '1')
+  await eventually('the watch delivers the later change', async () => seen.at(-1) === 'after')
+  await end()
+})
 
-t.test('without any quorum writes are refused, and watches go on once there is one', { timeout: 180_000 }, async (t) => {
-  const town = await found(t, 3, 0)
+t.test('without any quorum writes are refused, and watches go on once there is one', async (t) => {
+  const town = await startCluster(t, { managers: 3 })
   const { leader, cut, third } = await rolesOf(town)
   const client = await clientOf(t, town, cut)
   const { seen, end } = await keysTold(t, client, leader)
@@ -106,8 +102,8 @@ t.test('without any quorum writes are refused, and watches go on once there is o
   await end()
 })
 
-t.test('a leader that is demoted refuses no write', { timeout: 180_000 }, async (t) => {
-  const town = await found(t, 3, 0)
+t.test('a leader that is demoted refuses no write', async (t) => {
+  const town = await startCluster(t, { managers: 3 })
   const { leader, cut: writer } = await rolesOf(town)
   let isOver = false
   const write = async (name: number): Promise<void> => {

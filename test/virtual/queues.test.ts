@@ -2,15 +2,13 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
-import { connect } from '../../lib/index.js'
 import { createQueue, FinalError } from '../../lib/queue/index.js'
-import { eventually, startPeer } from './support.js'
+import { connect, eventually, startPeer } from './support.js'
 
-const timing = { tickMs: 100, electionTicks: 20 }
-const m1 = await startPeer(t, { name: 'm1', timing })
-const m2 = await startPeer(t, { name: 'm2', timing, join: await m1.invite('manager') })
-await startPeer(t, { name: 'm3', timing, join: await m1.invite('manager') })
-const worker = await startPeer(t, { name: 'w1', timing, join: await m1.invite('worker') })
+const m1 = await startPeer(t, { name: 'm1' })
+const m2 = await startPeer(t, { name: 'm2', join: await m1.invite('manager') })
+await startPeer(t, { name: 'm3', join: await m1.invite('manager') })
+const worker = await startPeer(t, { name: 'w1', join: await m1.invite('worker') })
 const client = await connect(await m1.invite('worker'), { logger: { debug() {}, info() {}, warn() {}, error() {} } })
 t.teardown(() => client.stop())
 

@@ -3,10 +3,8 @@ import { cpSync } from 'node:fs'
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
 import { silentLogger } from '../../lib/base/logger.js'
-import { connect, createPeer, makeFoundingToken, type Peer, type StateMachine } from '../../lib/index.js'
-import { eventually, freePorts, freshDir, quick, type Teardown } from './support.js'
-
-t.setTimeout(600_000)
+import { makeFoundingToken, type Peer, type StateMachine } from '../../lib/index.js'
+import { connect, createPeer, eventually, freePorts, freshDir, type Teardown } from './support.js'
 
 const json = {
   encode: (value: number) => Buffer.from(JSON.stringify(value)),
@@ -62,7 +60,7 @@ async function deployment(t: Teardown, codes: readonly (Code | undefined)[]) {
   const deploy = async (at: number, code: Code | undefined, dir = dirs[at] as string): Promise<void> => {
     await apps[at]?.peer.stop()
     const till = new Till(code ?? { fee: 0 })
-    const options = { join, expect: codes.length, listen: seeds[at] as string, name: `m${at}`, dir, timing: quick, logger }
+    const options = { join, expect: codes.length, listen: seeds[at] as string, name: `m${at}`, dir, logger }
     apps[at] = { peer: await createPeer({ ...options, machines: code === undefined ? {} : { till } }), till }
   }
   await Promise.all(codes.map((code, at) => deploy(at, code)))
@@ -166,7 +164,7 @@ t.test('a version that is not a whole number from 1 is ignored, with one warning
     const warnings: string[] = []
     const logger = { ...silentLogger, warn: (_: object, words: string) => void warnings.push(words) }
     const till = new Till({ version, fee: 0 })
-    await using peer = await createPeer({ machines: { till }, timing: quick, logger })
+    await using peer = await createPeer({ machines: { till }, logger })
     await using client = await connect(await peer.invite('worker'), { logger })
     for (const each of [peer, client, peer, client]) await (await each.replicate('till', till)).propose(1)
     t.equal(till.sum, 4)

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { connect, type KV } from '../../lib/index.js'
-import { eventually, startPeer } from './support.js'
+import type { KV } from '../../lib/index.js'
+import { connect, eventually, startPeer } from './support.js'
 
 const counters = ['n/a', 'n/b']
 const numberOf = (value: Uint8Array | undefined): number => Number(Buffer.from(value ?? []).toString())

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { eventually, freshDir, startPeer } from './support.js'
 
-t.test('a sole manager has its datagram key again after a restart', { timeout: 120_000 }, async (t) => {
+t.test('a sole manager has its datagram key again after a restart', async (t) => {
   const dir = freshDir(t)
   const first = await startPeer(t, { dir })
   await eventually('the first key', async () => first.metrics().skein_datagrams_key === 0)

@@ -1,6 +1,5 @@
 import t from 'tap'
-import { connect } from '../../lib/index.js'
-import { eventually, startPeer } from './support.js'
+import { clock, connect, eventually, startPeer } from './support.js'
 
 t.test('keys of many MiB are listed whole and in order, over a link as well, while heartbeats go on', async (t) => {
   const peer = await startPeer(t, { name: 'm1' })
@@ -26,7 +25,7 @@ t.test('a conditional delete needs the current version, and a watch reports the 
   const { kv, watch } = await startPeer(t, { name: 'm1' })
   const seen = await kv.put('lock', 'mine')
   const changes = watch({ kinds: ['kv'], since: seen })[Symbol.asyncIterator]()
-  const beganMs = Date.now() - 1
+  const beganMs = clock.wallMs() - 1
   const now = await kv.put('lock', 'another’s')
   const conflict = { code: 'ERR_SKEIN_VERSION_CONFLICT' }
   await t.rejects(kv.delete('lock', { ifVersion: seen }), conflict)
@@ -53,7 +52,7 @@ t.test('everyday forms', async (t) => {
     t.same([await kv.touch('j', { ttlMs: 3_600_000 }), await kv.touch('none', { ttlMs: 1 })], [true, false])
     const { keyVersion, expiresAt } = await kv.read('j')
     t.equal(keyVersion, version)
-    t.ok(Number(expiresAt) > Date.now() + 60_000)
+    t.ok(Number(expiresAt) > clock.wallMs() + 60_000)
     await t.rejects(kv.touch('j', 5 as never), { message: /^kv.touch: expected a lifetime/ })
     await kv.touch('j', { ttlMs: 1 })
     await eventually('the key ends', async () => (await kv.get('j')) === undefined)

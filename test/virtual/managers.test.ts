@@ -16,7 +16,7 @@ async function byRaftRole(peer: Peer): Promise<{ readonly voters: string; readon
   return { voters: named('leader', 'voter'), learners: named('learner') }
 }
 
-t.test('three of four managers vote, and the spare replaces a voter that is gone for long', { timeout: 180_000 }, async (t) => {
+t.test('three of four managers vote, and the spare replaces a voter that is gone for long', async (t) => {
   const m1 = await startPeer(t, { name: 'm1', managers })
   const invitation = await m1.invite('manager')
   await startPeer(t, { name: 'm2', managers, join: invitation })

@@ -1,11 +1,8 @@
-import '../support/short-watch.js'
 import { once } from 'node:events'
 import t from 'tap'
 import { type Cluster, inlineDriver, type StackRelease } from '../../lib/index.js'
 import { releasesKept } from '../../lib/model/release.js'
-import { eventually, startPeer } from './support.js'
-
-t.jobs = 4
+import { eventually, pass, startPeer } from './support.js'
 
 function driversCounting(runs: string[] = []) {
   const functions = {
@@ -37,6 +34,8 @@ t.test('a rollback brings back a whole release, and passes over one that failed'
   const runs: string[] = []
   const peer = await startPeer(t, { drivers: driversCounting(runs) })
   await peer.namespaces.create({ name: 'team', allow: ['process'] })
+  // A release counts as its own what was created in its first millisecond, such as the namespace's network.
+  await pass(1)
   const cluster = peer.namespace('team')
   const { stacks, services, secrets } = cluster
   const more = 'secrets: [key], x-skein-pre-deploy: {command: migrate}'

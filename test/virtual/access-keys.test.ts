@@ -2,9 +2,9 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
-import { type Client, connect, type Peer, restoreBackup, writeBackup } from '../../lib/index.js'
+import { type Client, type Peer, restoreBackup, writeBackup } from '../../lib/index.js'
 import { parseAccessString } from '../../lib/security/index.js'
-import { eventually, freshDir, startPeer, type Teardown } from './support.js'
+import { connect, eventually, freshDir, startPeer, type Teardown } from './support.js'
 
 const refused = (reason: string) => ({
   code: 'ERR_SKEIN_BAD_ACCESS_KEY',
@@ -22,8 +22,6 @@ async function open(t: Teardown, key: string): Promise<Client> {
 async function drain(items: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of items);
 }
-
-t.jobs = 3
 
 t.test('a key works on every manager and after the leader’s death, until it is revoked', async (t) => {
   const first = await startPeer(t, { dir: freshDir(t) })

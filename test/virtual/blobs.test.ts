@@ -1,0 +1,36 @@
+/** The leader keeps dialling a manager that has died. An upload must not wait for that link. */
+import { randomBytes } from 'node:crypto'
+import t from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
+import { everybody } from '../../lib/overlay/transport/index.js'
+import { leaderOf, Place } from '../cluster/places.js'
+import { network } from './network.js'
+import { clock, connect, eventually, freshDir, startCluster, startPeer } from './support.js'
+
+const bytes = randomBytes(1_000_000)
+
+t.test('an upload outlives the manager that receives it', async (t) => {
+  // A leader without a directory passes an upload on to a node with one.
+  const leader = await startPeer(t, { name: 'm1' })
+  const join = await leader.invite('manager')
+  const receiver = new Place('m2', freshDir(t), { network, options: { join, logger: silentLogger } })
+  await receiver.start()
+  t.teardown(() => receiver.stop())
+  await startPeer(t, { name: 'm3', join })
+  await eventually('three vote', async () => leader.status().quorum.voters === 3)
+  const onProgress = (doneBytes: number): void => void (doneBytes > 0 && receiver.faults.set(everybody, 'refused'))
+  const client = await connect(join)
+  t.teardown(() => client.stop())
+  const { digest } = await client.blobs.put(bytes, { onProgress })
+  t.same(await leader.blobs.missing([digest]), [])
+})
+
+for (const at of [1, 2])
+  t.test(`the second copy goes to a living manager when m${at + 1} has just died`, async (t) => {
+    const cluster = await startCluster(t)
+    const [{ peer }, victim] = [await leaderOf(cluster), cluster.managers[at] as Place]
+    victim.faults.set(everybody, 'refused')
+    const late = new AbortController()
+    t.teardown(clock.after(30_000, () => late.abort()))
+    await t.resolveMatch(peer.blobs.put(bytes, { signal: late.signal }), { sentBytes: bytes.length })
+  })

@@ -1,0 +1,27 @@
+import { readFile } from 'node:fs/promises'
+import t from 'tap'
+import { makeKeyPair } from '../../lib/security/index.js'
+import { leaderOf } from '../cluster/places.js'
+import { clock, pass, startCluster } from './support.js'
+
+t.test('a client deploys and updates a service, and the cluster outlives its leader', async (t) => {
+  const cluster = await startCluster(t, { managers: 3, workers: 2 })
+  const { services } = cluster.client
+  const task = { driver: 'inline', command: ['web'] }
+  await services.create({ name: 'web', mode: { replicas: 5 }, task }, { wait: true })
+  const leader = await leaderOf(cluster)
+  await leader.stop()
+  await services.update('web', (spec) => ({ ...spec, task: { ...task, env: { RELEASE: '2' } } }), { wait: true })
+  t.match(await services.get('web'), { specVersion: 2, running: 5 })
+  t.equal(leader.executing.size, 0)
+})
+
+t.test('virtual time stands still while the process reads or computes', async (t) => {
+  const beganMs = clock.now()
+  const passing = pass(1)
+  await readFile(import.meta.filename)
+  await makeKeyPair()
+  t.equal(clock.now(), beganMs)
+  await passing
+  t.equal(clock.now(), beganMs + 1)
+})

@@ -1,0 +1,33 @@
+/** The network of all virtual peers in this process. Each message takes a millisecond. */
+import { MemoryDatagrams } from '../../lib/overlay/datagram/index.js'
+import { Switchboard } from '../../lib/overlay/transport/index.js'
+import type { PeerNetwork } from '../../lib/peer/types.js'
+import { clock } from './clock.js'
+
+const switchboard = new Switchboard(clock)
+const datagrams = new MemoryDatagrams()
+/** Far above the ports that the switchboard chooses. */
+let nextPort = 40_000
+
+export const network: Required<PeerNetwork> = {
+  clock,
+  transport: switchboard.host('127.0.0.1'),
+  triage: async (address) => (switchboard.isListening(address) ? 'accepting' : 'refused'),
+  async datagrams(address) {
+    const socket = datagrams.bind(address)
+    return {
+      address,
+      localFaults: 0,
+      open: (read) => socket.open(read),
+      close: () => socket.close(),
+      send(to, bytes) {
+        clock.after(1, () => datagrams.deliver())
+        return socket.send(to, bytes)
+      },
+    }
+  },
+}
+
+export async function freePorts(count: number): Promise<number[]> {
+  return Array.from({ length: count }, () => nextPort++)
+}

@@ -1,0 +1,63 @@
+/** Real peers and clients in virtual time, on a network in memory. The names are those of test/cluster/support.ts. */
+import { once } from 'node:events'
+import { silentLogger } from '../../lib/base/logger.js'
+import { pause } from '../../lib/base/pause.js'
+import { connectOver } from '../../lib/client/connect.js'
+import { type Client, inlineDriver, type Peer, type PeerOptions, type RuntimeDriver } from '../../lib/index.js'
+import { createPeerOver } from '../../lib/peer/index.js'
+import { found, type Place, type Town } from '../cluster/places.js'
+import type { Teardown } from '../cluster/support.js'
+import { eventuallyBy } from '../support/eventually.js'
+import { clock } from './clock.js'
+import { network } from './network.js'
+
+export { freshDir, type Teardown } from '../cluster/support.js'
+export { clock } from './clock.js'
+export { freePorts } from './network.js'
+
+export const eventually = eventuallyBy(clock)
+
+export interface VirtualCluster extends Town {
+  /** An operator's client, which knows all managers. */
+  readonly client: Client
+}
+
+/**
+ * Starts the managers m1, m2… and the workers w1, w2…, and resolves when all are ready and the managers vote. Each can be
+ * stopped, restarted and cut off. Their `inline` driver has the function `web`. Everything stops after the test.
+ */
+export async function startCluster(
+  t: Teardown,
+  { managers = 3, workers = 0, options = {} }: { managers?: number; workers?: number; options?: PeerOptions } = {},
+): Promise<VirtualCluster> {
+  const town = await found(t, managers, workers, { network, options: { logger: silentLogger, ...options } })
+  const client = await connect(await (town.managers[0] as Place).peer.invite('manager'))
+  t.teardown(() => client.stop())
+  return { ...town, client }
+}
+
+/** A peer that is stopped after the test. */
+export async function startPeer(t: Teardown, options: PeerOptions): Promise<Peer> {
+  const peer = await createPeer(options)
+  t.teardown(() => peer.stop())
+  return peer
+}
+
+export function createPeer(options: PeerOptions = {}): Promise<Peer> {
+  return createPeerOver(network, { logger: silentLogger, drivers: [pretendedProcesses()], ...options })
+}
+
+export function connect(url: string, options?: Parameters<typeof connectOver>[2]): Promise<Client> {
+  return connectOver(network, url, options)
+}
+
+/** Lets virtual time pass. */
+export function pass(durationMs: number): Promise<void> {
+  return pause(clock, durationMs)
+}
+
+/** A real process would stop virtual time. Here `sleep` runs until it is stopped. */
+function pretendedProcesses(): RuntimeDriver {
+  const driver = inlineDriver({ functions: { sleep: async ({ signal }) => void (await once(signal, 'abort')) } })
+  return { ...driver, name: 'process' }
+}
