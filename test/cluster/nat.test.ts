@@ -1,9 +1,8 @@
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import t from 'tap'
 import { connect, type Peer } from '../../lib/index.js'
+import { freePort } from '../support/ports.js'
 import { Laptop } from './laptop.js'
 import { createPeer, eventually, freshDir, startPeer } from './support.js'
 
@@ -11,11 +10,7 @@ t.setTimeout(240_000)
 
 /** An address that refuses connections, like the private address of a peer behind NAT. */
 async function refusingAddress(): Promise<string> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as { port: number }
-  await once(server.close(), 'close')
-  return `127.0.0.1:${port}`
+  return `127.0.0.1:${await freePort()}`
 }
 
 async function taskOn(asked: Peer, node: string): Promise<string> {

@@ -5,6 +5,7 @@ import { releaseLevel } from '../../lib/base/version.js'
 import { connect } from '../../lib/index.js'
 import { holdLabel } from '../../lib/model/level.js'
 import { ReleaseYard, withoutFirstRelease } from './releases.js'
+import { eventually } from './support.js'
 
 t.test(
   'a manager of the first release is refused with the remedy once the cluster has moved on',
@@ -16,13 +17,14 @@ t.test(
     const join = ['--join', m1.ready.invite?.manager ?? '']
     const m2 = await yard.start('first', 'm2', ...join)
     const m3 = await yard.start('first', 'm3', ...join)
+    const client = await connect(m1.ready.invite?.manager ?? '')
+    t.teardown(() => client.stop())
+    await eventually('three voters', async () => (await client.clusterStatus()).quorum.voters === 3)
     await m3.end('SIGTERM')
     cpSync(yard.peerDir('m3'), yard.peerDir('old-copy'), { recursive: true })
     const upgraded = await yard.start('this', 'm3')
     await m2.end('SIGKILL')
     await yard.start('this', 'm2')
-    const client = await connect(m1.ready.invite?.manager ?? '')
-    t.teardown(() => client.stop())
     t.equal((await client.clusterStatus()).level ?? 1, 1, 'one manager is old: nothing new is used')
     await m1.end('SIGTERM')
     const last = await yard.start('this', 'm1')

@@ -239,8 +239,7 @@ t.test('a removed node is refused for ever', { timeout: 180_000 }, async (t) => 
   await eventually('it is down', async () => (await first.nodes.get('w1')).state === 'down')
   await first.nodes.remove('w1')
   await t.rejects(first.nodes.get('w1'), { code: 'ERR_SKEIN_NOT_FOUND' })
-  const abort = AbortSignal.timeout(3_000)
-  const error = await createPeer({ dir, signal: abort }).then(
+  const error = await createPeer({ dir }).then(
     (peer) => peer.stop(),
     (error: unknown) => error,
   )

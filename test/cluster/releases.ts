@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { SkeinError } from '../../lib/base/errors.js'
 import { connect } from '../../lib/index.js'
+import { freePort } from '../support/ports.js'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const archives = { first: 'skein-0.1.0.tgz', second: 'skein-0.4.0.tgz', secondData: 'release-2-data.tgz' }
@@ -62,7 +63,10 @@ export class ReleaseYard {
 
   /** Resolves when the peer is ready. @throws with the peer's stderr if it exits first */
   async start(release: Release, name: string, ...flags: readonly string[]): Promise<ReleasePeer> {
-    const { child, words } = this.spawn(release, name, ...flags)
+    // A restarted peer returns to its first port, so no other process may get that port meanwhile.
+    const needsPort = !flags.includes('--listen') && !existsSync(this.peerDir(name))
+    const listen = needsPort ? ['--listen', `127.0.0.1:${await freePort()}`] : []
+    const { child, words } = this.spawn(release, name, ...listen, ...flags)
     const ended = once(child, 'exit')
     const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })
     const first = await Promise.race([once(lines, 'line'), ended.then(() => undefined)])

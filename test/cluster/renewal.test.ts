@@ -6,6 +6,7 @@ import type { Peer, PeerOptions } from '../../lib/index.js'
 import { type Connection, type Transport, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { KeyStore } from '../../lib/security/index.js'
+import { freePort } from '../support/ports.js'
 import { JumpingClock } from './jumping-clock.js'
 import { eventually, freshDir } from './support.js'
 
@@ -143,7 +144,7 @@ t.test(
     const dirs = new Map(names.map((name) => [name, freshDir(t)]))
     const addresses = new Map<string, string>()
     const start = async (name: string, join?: string): Promise<Peer> => {
-      const listen = addresses.get(name) ?? '127.0.0.1:0'
+      const listen = addresses.get(name) ?? `127.0.0.1:${await freePort()}`
       const options = { name, dir: dirs.get(name) as string, listen, ...(join !== undefined && { join }) }
       const peer = await createPeerOver({ clock: calendar }, options)
       t.teardown(() => peer.stop())
@@ -153,6 +154,7 @@ t.test(
     const first = await start('m1')
     const asManager = await first.invite('manager')
     const peers = [first, await start('m2', asManager), await start('m3', asManager)]
+    await eventually('three voters', async () => peers.every((peer) => peer.status().quorum.voters === 3))
     const workerDir = freshDir(t)
     const asWorker = { name: 'w1', dir: workerDir, join: await first.invite('worker') }
     const worker = await createPeerOver({ clock: calendar }, asWorker)

@@ -117,6 +117,7 @@ t.test('a demotion that would cost the quorum is refused with the counts, and so
   await t.rejects(m1.nodes.demote(stays.id), { code: 'ERR_SKEIN_PRECONDITION', message: /2 voters that stay only 1 answer/ })
   await m1.nodes.demote(stopped.id)
   await eventually('the dead one may go', async () => (await m1.nodes.get(stopped.id)).role === 'worker')
+  await eventually('its node is down', async () => (await m1.nodes.get(stopped.id)).state === 'down')
   await t.rejects(m1.nodes.promote(stopped.id), { code: 'ERR_SKEIN_PRECONDITION', message: /down/ })
   await m1.nodes.demote(stays.id)
   await eventually('one is left', async () => (await m1.nodes.get(stays.id)).role === 'worker')
@@ -135,6 +136,7 @@ t.test('a manager demoted while offline continues as a worker', { timeout: 180_0
   const back = await createPeer({ dir })
   t.teardown(() => back.stop())
   await eventually('it knows', async () => back.role === 'worker')
+  await eventually('its raft directory is gone', async () => !existsSync(join(dir, 'raft')))
   t.notOk(existsSync(join(dir, 'raft')))
   await eventually('its node is ready', async () => (await asked.nodes.get(away.id)).state === 'ready')
   await eventually('keys', () => back.kv.put('back', 'again'))
@@ -255,11 +257,15 @@ t.test('a watch continues without a gap when its manager is demoted', async (t) 
   const moved = peers.find((peer) => !peer.leading) as Peer
   const asked = peers.find((peer) => peer.leading) as Peer
   const seen: string[] = []
+  let hasBegun = false
   const stop = new AbortController()
   const watching = (async () => {
-    for await (const change of moved.watch({ kinds: ['kv'], signal: stop.signal }))
+    for await (const change of moved.watch({ kinds: ['kv'], signal: stop.signal })) {
+      hasBegun = true
       if (change.type === 'set') seen.push(change.object.id)
+    }
   })()
+  await eventually('the watch has begun', async () => hasBegun)
   await asked.kv.put('before', '1')
   await eventually('it is seen', async () => seen.includes('before'))
   await asked.nodes.demote(moved.id)

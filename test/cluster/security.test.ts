@@ -41,6 +41,7 @@ t.test('a root rotation interrupts nothing, and a node that was offline reconnec
   const sleeper = await createPeer({ name: 'w2', dir: dirs.away, join: asWorker })
   await sleeper.stop()
   await eventually('w2 is down', async () => (await first.nodes.get('w2')).state === 'down')
+  await eventually('two voters', async () => second.status().quorum.voters === 2)
   const before = await first.ca.show()
   t.equal(before.roots.length, 1)
   const states: string[] = []

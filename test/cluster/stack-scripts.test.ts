@@ -2,8 +2,11 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { freePorts } from '../support/ports.js'
 import { broken, deploy, files, good, peer, services, skein, stack } from './script-support.js'
 import { eventually } from './support.js'
+
+const publishedPorts = async (count: number) => (await freePorts(count)).map((port) => ({ target: port, published: port }))
 
 await t.test('a stack names the outcome of each service, and the worst decides the code', async (t) => {
   await stack('deploy', 's', { a: good, b: good })
@@ -78,8 +81,7 @@ await t.test('a route moves in one write, so no request finds it missing', async
 })
 
 await t.test('a pruned service whose port the successor needs is stopped, and returns if the successor fails', async (t) => {
-  // No process listens, so the port need not be free.
-  const ports = [{ target: 18_181, published: 18_181 }]
+  const ports = await publishedPorts(1)
   await stack('deploy', 'h', { old: { ...good, ports } })
   const { code, created } = await stack('deploy --prune', 'h', { next: { ...broken, ports } })
   t.strictSame([code, created], [4, []])
@@ -91,7 +93,7 @@ await t.test('a pruned service whose port the successor needs is stopped, and re
 })
 
 await t.test('a pruned service also returns if the deploy ends before it has begun to wait for the successor', async (t) => {
-  const ports = [{ target: 18_189, published: 18_189 }]
+  const ports = await publishedPorts(1)
   await stack('deploy', 'late', { old: { ...good, ports } })
   const file = join(files, 'late.yaml')
   writeFileSync(file, JSON.stringify({ services: { next: { ...good, ports } } }))
@@ -117,14 +119,14 @@ await t.test('a new successor passes its whole trial before anything is pruned',
 })
 
 await t.test('all pruned services return if their common successor fails', async (t) => {
-  const [first, second] = [18_183, 18_184].map((port) => ({ target: port, published: port }))
+  const [first, second] = await publishedPorts(2)
   await stack('deploy', 'm', { a: { ...good, ports: [first] }, b: { ...good, ports: [second] } })
   t.equal((await stack('deploy --prune', 'm', { both: { ...broken, ports: [first, second] } })).code, 4)
   t.strictSame([(await services.get('m_a')).desired, (await services.get('m_b')).desired], [1, 1])
 })
 
 await t.test('a pruned service stays stopped while an updated successor has its port', async (t) => {
-  const ports = [{ target: 18_182, published: 18_182 }]
+  const ports = await publishedPorts(1)
   await stack('deploy', 'u', { old: { ...good, ports }, next: good })
   const pausing = { ...broken, ports, deploy: { ...deploy, update_config: { failure_action: 'pause' } } }
   t.equal((await stack('deploy --prune', 'u', { next: pausing })).code, 4)

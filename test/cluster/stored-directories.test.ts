@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { Ledger } from '../machines/ledger.js'
-import { freshDir, startPeer } from './support.js'
+import { eventually, freshDir, startPeer } from './support.js'
 
 /** Formats 1 to 3 each hold one manager with a service of three tasks, 201 keys, a secret, a config and a network. */
 const stored = fileURLToPath(new URL('../../../test/data', import.meta.url))
@@ -27,7 +27,10 @@ for (const [format, id, said] of [
     for await (const _ of peer.services.converge('web', { monitorMs: 100 }));
     t.equal((await peer.services.get('web')).specVersion, specVersion, 'nothing was taken for a change')
     const lines: string[] = []
-    for await (const { text } of peer.services.logs('web')) lines.push(text)
+    await eventually('a task has printed its line', async () => {
+      for await (const { text } of peer.services.logs('web')) lines.push(text)
+      return lines.some((text) => text.startsWith(said))
+    })
     t.ok(
       lines.some((text) => text.startsWith(said)),
       'the secret was opened',

@@ -195,6 +195,7 @@ t.test('no task is lost when a worker’s clocks jump an hour ahead and back', a
     await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
     t.same(await running(first, 'pinned'), pinned, `${jump.clock} by ${jump.byMs}`)
   }
+  await eventually('its log reports the jump', async () => isAway(laptop.words))
   t.ok(isAway(laptop.words), 'it noticed')
   t.notOk(
     states.of(() => true).some((word) => word.endsWith(' down')),

@@ -2,6 +2,7 @@ import t from 'tap'
 import { releaseLevel } from '../../lib/base/version.js'
 import { connect } from '../../lib/index.js'
 import { type ReleasePeer, ReleaseYard, withoutFirstRelease, writer } from './releases.js'
+import { eventually } from './support.js'
 
 for (const order of ['leader first', 'leader last'] as const) {
   t.test(
@@ -44,6 +45,7 @@ for (const order of ['leader first', 'leader last'] as const) {
         await begin('this', name)
       }
       for await (const _ of client.services.converge('web'));
+      await eventually('enough writes are acknowledged', async () => load.acknowledged.length > 100)
       await load.stop()
       t.strictSame(await load.missing(), [], 'every acknowledged write is there')
       t.ok(load.acknowledged.length > 100)
@@ -71,12 +73,16 @@ t.test(
       ['m5', 'this'],
     ] as const)
       peers.set(name, await yard.start(release, name, '--join', join))
+    const client = await connect(join)
+    t.teardown(() => client.stop())
+    await eventually('five voters', async () => (await client.clusterStatus()).quorum.voters === 5)
     const load = await writer(join)
     for (const name of ['m1', 'm3', 'm2', 'm4']) {
       const peer = peers.get(name)
       await peer?.end('SIGKILL')
       peers.set(name, await yard.start(peer?.release ?? 'this', name))
     }
+    await eventually('enough writes are acknowledged', async () => load.acknowledged.length > 20)
     await load.stop()
     t.strictSame(await load.missing(), [], 'every acknowledged write is there')
     t.ok(load.acknowledged.length > 20)

@@ -20,6 +20,8 @@ t.test('three skein/raft processes replicate writes and continue after the leade
   const members = await startThree(t, serverFile)
   const [one, two, three] = members as [Member, Member, Member]
 
+  // Two members can commit a write before the third listens.
+  for (const member of members) await eventually('the member reads', async () => (await get(member, 'nothing')).status === 404)
   const first = await eventually('a write is taken', () => ok(put(one, 'colour', 'blue')))
   const read = await ok(get(two, 'colour'))
   t.equal(await read.text(), 'blue', 'a follower or the leader, each reads what was written')

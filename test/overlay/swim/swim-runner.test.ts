@@ -17,6 +17,7 @@ import {
 } from '../../../lib/overlay/swim/index.js'
 import type { LinkPool } from '../../../lib/overlay/transport/index.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
+import { freePort } from '../../support/ports.js'
 import { cluster, makeHost, networks, Pools } from '../transport/support.js'
 
 const [ws] = networks()
@@ -235,9 +236,9 @@ t.test('a host that slept for an hour makes a new incarnation', async (t) => {
 })
 
 t.test('connecting tells a process that is there, a port that refuses, and a name that does not exist apart', async (t) => {
+  const port = await freePort()
   const server = createServer((socket) => socket.destroy())
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as { port: number }
+  await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve))
   const triage = tcpTriage(systemClock)
   t.equal(await triage(`127.0.0.1:${port}`, 1000), 'accepting')
   await new Promise((resolve) => server.close(resolve))

@@ -223,6 +223,7 @@ t.test('a stranger learns that TLS is spoken, and nothing else: no certificate, 
     [{ code: 'ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION' }],
     'TLS 1.2 is refused even to who knows the name',
   )
+  await until(() => listener.turnedAway >= 5)
   t.equal(listener.turnedAway, 5)
   await listener.close()
 })
