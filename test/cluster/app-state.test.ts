@@ -195,6 +195,7 @@ t.test('an announcement reaches every peer and ends with its process', async (t)
     { node: extra.id, host: '127.0.0.1', announced: { http: '127.0.0.1:8080' } },
   ])
   await eventually('the leader lists it', async () => (await operator.services.endpoints('site')).items.length === 1)
+  await eventually('m2 knows the member', async () => states.some(({ node }) => node === extra.id))
   const reading = [
     until(extra.subscribe('room'), () => false),
     until(extra.events({ follow: true }), () => false),

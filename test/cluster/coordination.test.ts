@@ -68,6 +68,9 @@ await t.test('skein duty ls shows holders, fences and outcomes', async (t) => {
   await using _singleton = worker.singleton('exporter', ({ signal }) => once(signal, 'abort'))
   await using _schedule = client.cron('tick', '* * * * * *', () => Promise.reject(new Error('disk\nfull')))
   await eventually('a failed run', async () => (await a.duties.list()).items.some(({ runs }) => runs[0]?.outcome === 'failed'))
+  await eventually('the singleton has a holder', async () =>
+    (await a.duties.list()).items.some(({ name, holder }) => name === 'exporter' && holder !== undefined),
+  )
   const table = await skein('duty', 'ls')
   t.match(table, /^exporter +singleton +w +\S+ ago +\d+ +0 +- +running$/m)
   t.match(table, new RegExp(`^ledger +lock +b +\\S+ ago +${lock.fence} `, 'm'))

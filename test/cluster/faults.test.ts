@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { execPath } from 'node:process'
 import t from 'tap'
 import type { Peer, ServiceSpec } from '../../lib/index.js'
+import { freePort } from '../support/ports.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 const spec = (name: string, command: string[], more: Partial<ServiceSpec> = {}): ServiceSpec => ({
@@ -147,7 +148,7 @@ t.test('a second peer on a directory in use is refused, and what the first one k
 
 t.test('a peer that listens everywhere is reached at an address, never at a wildcard, also when it comes back', async (t) => {
   const dir = freshDir(t)
-  const first = await startPeer(t, { dir, listen: '0.0.0.0:0' })
+  const first = await startPeer(t, { dir, listen: `0.0.0.0:${await freePort()}` })
   const { address } = first
   t.notMatch(address, /^0\.0\.0\.0/)
   await first.stop()

@@ -89,6 +89,7 @@ await t.test('a failing task gets no connections, unless no task is healthy', as
   await servedBy('1,2')
   touch('sick1')
   await servedBy('2')
+  await eventually('the failure is recorded', async () => (await peer.tasks.get('web.1')).why.includes('answered 503'))
   t.has(await peer.tasks.get('web.1'), { observed: 'running', why: 'fails its health check: GET /up answered 503' })
   touch('sick2')
   await servedBy('1,2')
