@@ -46,7 +46,8 @@ for (const [hasDirs, managers] of [[true], [false], [true, 3]] as const) {
     await stayer.kv.increment('n')
     await app.down(0, 1, 2)
     t.equal(await stayer.kv.increment('n'), 2, 'the two new managers go on without the founders and their leader')
-    t.equal((await stayer.clusterStatus()).quorum.voters, hasDirs ? 3 : 2)
+    const isSettled = async () => (await stayer.clusterStatus()).quorum.voters === (hasDirs ? 3 : 2)
+    await t.resolves(eventually('the stayer knows the remaining voters', isSettled))
     if (!hasDirs) return
     await app.up(0, 1, 2)
     await voting(stayer, managers ?? 5, 5)

@@ -12,11 +12,12 @@ t.test('every acknowledged write is there after SIGKILL of all five processes at
   // Writers run until the kill, so that some writes are in flight when the processes die.
   const acknowledged: string[] = []
   let stopped = false
+  const killed = new AbortController()
   const write = async (writer: number): Promise<void> => {
     for (let n = 0; !stopped; n++) {
       const key = `w${writer}/${n}`
       try {
-        await cluster.kv.put(key, key, { deadlineMs: 2_000 })
+        await cluster.kv.put(key, key, { signal: killed.signal })
         acknowledged.push(key)
       } catch (error) {
         if (!stopped) throw error
@@ -28,6 +29,7 @@ t.test('every acknowledged write is there after SIGKILL of all five processes at
   stopped = true
   const atTheEnd = [...acknowledged]
   await Promise.all(fleet.peers.map((machine) => fleet.kill(machine)))
+  killed.abort()
   await Promise.all(writers)
   await cluster[Symbol.asyncDispose]()
 

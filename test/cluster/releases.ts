@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { SkeinError } from '../../lib/base/errors.js'
+import { pause } from '../../lib/base/pause.js'
+import { systemClock } from '../../lib/base/system.js'
 import { connect } from '../../lib/index.js'
 import { freePort } from '../support/ports.js'
 
@@ -108,6 +110,9 @@ export interface Writer {
   missing(): Promise<readonly string[]>
 }
 
+/** Without a pause the writes take both processors from the peers that restart. */
+const writeEveryMs = 25
+
 /** Writes one key after the other, and tries each again until it is in. */
 export async function writer(url: string): Promise<Writer> {
   const client = await connect(url)
@@ -128,6 +133,7 @@ export async function writer(url: string): Promise<Writer> {
           if (!(error instanceof SkeinError)) throw error
         }
       }
+      await pause(systemClock, writeEveryMs)
     }
   })()
   return {

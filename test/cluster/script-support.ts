@@ -4,7 +4,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { processDriver } from '../../lib/index.js'
+import { systemClock, systemRandom } from '../../lib/base/system.js'
+import { connect, processDriver } from '../../lib/index.js'
+import { fakeWorld, run } from '../cli/fake-world.js'
 import { freshDir, startPeer } from './support.js'
 
 t.setTimeout(300_000)
@@ -23,9 +25,11 @@ export function skein(words: string, ...more: string[]): Promise<{ code: unknown
   })
 }
 
+/** Runs in this process over a real connection, which saves a start of Node. */
 export async function json(words: string, ...more: string[]) {
-  const { code, stdout } = await skein(`--format json ${words}`, ...more)
-  return { code, ...JSON.parse(stdout) }
+  const world = fakeWorld({ cwd: files, env: { SKEIN_DIR: dir }, clock: systemClock, random: systemRandom, connect })
+  const code = await run(world, `--format json ${words}`, ...more)
+  return { code, ...JSON.parse(world.out()) }
 }
 
 export const deploy = { update_config: { monitor: '100ms' }, restart_policy: { condition: 'none' } }

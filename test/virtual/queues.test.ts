@@ -76,15 +76,17 @@ t.test('each namespace has its own queues', async (t) => {
 
 t.test('a peer that stops finishes its jobs first, and hands back those that take too long', async (t) => {
   const [queue, proceed] = [createQueue<string, string>(client, 'slow', { attemptsMax: 1 }), deferred()]
+  let begun = 0
   createQueue<string>(worker, 'slow').work(
     async ({ data, signal }) => {
+      begun++
       await (data === 'short' ? proceed.promise.then(() => worker.locks.with('a', () => undefined)) : once(signal, 'abort'))
       return 'first'
     },
     { concurrency: 2 },
   )
   const jobs = await queue.addMany([{ data: 'short' }, { data: 'long' }])
-  await eventually('both run', async () => (await queue.status()).counts.active === 2 || undefined)
+  await eventually('both run', async () => begun === 2 && (await queue.status()).counts.active === 2)
   const stopped = worker.stop({ drain: true, timeoutMs: 2_000 })
   proceed.resolve()
   await stopped
