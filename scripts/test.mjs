@@ -1,35 +1,20 @@
-// Runs the checks and tests of a suite, and ends with the true count: `N passed, N failed[, N skipped]`. Paths select single test files.
-// `--suite NAME` runs a suite of scripts/test/suites.mjs. `--times` prints the time of each file as it ends.
-// `--all-seeds` adds the later nine tenths of the two longest simulations' seeds to any suite. They take only idle processor time.
-// `--node VERSION`, which may be repeated, also runs the pure tests, and those of `onEachNode`, on that version of Node.
-// `--engine DIR` also runs the drill, and again the tests of images, builds and names, with the `dockerd` in DIR. See scripts/unpack-engine.sh.
+// Runs the checks and tests of suites or parts, and ends with the true count: `N passed, N failed[, N skipped]`.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { delimiter, dirname, join, relative, resolve } from 'node:path'
+import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { endAllContained, startContained } from './test/contained.mjs'
-import { runInLanes } from './test/lanes.mjs'
 import { installNode } from './test/node-versions.mjs'
+import { planOf } from './test/plan.mjs'
 import { Progress } from './test/progress.mjs'
-import {
-  batchOf,
-  crowded,
-  isInSuite,
-  kindOf,
-  longest,
-  moreSeeds,
-  onEachEngine,
-  onEachNode,
-  solitary,
-  suites,
-} from './test/suites.mjs'
-import { runTapFile } from './test/tap-file.mjs'
+import { Record } from './test/record.mjs'
+import { inOrder, runTogether } from './test/schedule.mjs'
+import { batchOf, computes, isInSuite, moreSeeds, onEachEngine, onEachNode, solitary } from './test/suites.mjs'
+import { runTapFiles } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 process.chdir(root)
-const tests = join('dist', 'test')
 const bin = (name) => join(root, 'node_modules', '.bin', name)
 
 const lints = [
@@ -42,27 +27,17 @@ const packageChecks = [
   ['docs/reference says what the types say', process.execPath, 'scripts/reference.mjs', '--check'],
   ['no unused files, exports or dependencies (knip)', bin('knip')],
 ]
+const checksOf = { main: lints, quick: lints, process: packageChecks }
 
-const { positionals: asked, values } = parseArgs({
-  allowPositionals: true,
-  options: {
-    'all-seeds': { type: 'boolean' },
-    engine: { type: 'string' },
-    node: { type: 'string', multiple: true, default: [] },
-    suite: { type: 'string', default: 'main' },
-    times: { type: 'boolean' },
-  },
-})
-if (!suites.includes(values.suite)) throw new Error(`--suite: expected one of ${suites.join(', ')}, got ${values.suite}`)
-const isWhole = asked.length === 0
-const checks = (isWhole && { main: [...lints, ...packageChecks], quick: lints }[values.suite]) || []
-const otherEngine = values.engine && resolve(values.engine)
-
+/** Every run updates the local record. The committed record serves a fresh clone. */
+const records = { committed: join('scripts', 'test', 'record.tsv'), local: join('.tap', 'record.tsv') }
 /** At most two: a container may have fewer processors than it sees, and clusters in real time disturb each other. */
 const processors = Math.min(2, availableParallelism())
-/** A file that waits needs about a third of a processor, and half of one if it runs engines. */
-const waitingMax = processors * (isWhole && values.suite === 'main' ? 3 : 2)
 
+const allNames = listNames()
+const plan = readPlan()
+const otherEngine = plan.engine && resolve(plan.engine)
+const record = new Record([records.committed, records.local])
 const progress = new Progress()
 /** The reason of each skipped test. */
 const skips = []
@@ -84,28 +59,28 @@ progress.say(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} sk
 process.exit(failed === 0 ? 0 : 1)
 
 async function runTests() {
-  const isPlayed = (name) => (moreSeeds.includes(name) ? values['all-seeds'] : isInSuite(values.suite, name))
-  const names = isWhole ? allNames().filter(isPlayed) : asked.map(nameOf)
+  const { names, whole } = plan
   const isSolitary = (name) => solitary.includes(batchOf(name))
   const together = names.filter((name) => !isSolitary(name))
   const again = otherEngine ? together.filter((name) => onEachEngine.includes(name)) : []
-  const others = values.node.map((version) => ({ node: otherNode(version), label: `node ${version}: ` }))
-  // Newer versions of Node play the seeds a quarter faster.
-  const optionsOf = ({ name }) =>
-    moreSeeds.includes(name) ? { node: others.at(-1)?.node, limitMs: 1_800_000, isSpare: true } : {}
+  const portable = together.filter((name) => isInSuite('quick', name) || onEachNode.includes(name))
+  const checks = [...new Set(whole.flatMap((suite) => checksOf[suite] ?? []))]
   const jobs = [
-    ...checks.map((each) => ({ name: each[0], kind: 'computes', lanes: 1, run: () => check(...each) })),
-    ...batches(together).map((batch) => testJob(batch, optionsOf(batch))),
-    ...batches(again).map((batch) => testJob(batch, { engine: otherEngine, label: 'second engine: ' })),
-  ].sort((one, other) => rankOf(one.name) - rankOf(other.name))
-  const portable = batches(together.filter((name) => isInSuite('quick', name) || onEachNode.includes(name)))
-  for (const other of others) jobs.push(...portable.map((batch) => testJob(batch, other)))
-  const last = batches(names.filter(isSolitary))
+    // The failures of checks should show early.
+    ...checks.map((each) => ({ cost: { wall: 1, cpu: 1 }, run: () => check(...each) })),
+    ...inOrder([
+      ...testJobs(together),
+      ...testJobs(again, { engine: otherEngine, label: 'second engine: ' }),
+      ...plan.node.flatMap((version) => testJobs(portable, { node: otherNode(version), label: `node ${version}: ` })),
+    ]),
+  ]
+  const last = testJobs(names.filter(isSolitary), { engine: otherEngine })
   progress.total = progress.seconds.size + jobs.length + last.length
-  await runInLanes(jobs, { processors, waitingMax }, ending.signal)
-  for (const batch of last) if (!ending.signal.aborted) await testJob(batch, { engine: otherEngine }).run()
-  const slowest = [...progress.seconds].sort(([, a], [, b]) => b - a).slice(0, 12)
-  progress.say(`${names.length} test files in ${progress.elapsed}; longest: ${slowest.map((each) => each.join(' ')).join(', ')}`)
+  await runTogether(jobs, processors, ending.signal)
+  for (const job of last) if (!ending.signal.aborted) await job.run()
+  record.write(records.local, allNames)
+  if (plan.record) record.write(records.committed, allNames)
+  progress.say(`${names.length} test files in ${progress.elapsed}; the dearest, in seconds:\n${record.dearest()}`)
 }
 
 async function check(name, command, ...args) {
@@ -138,14 +113,12 @@ async function otherNode(version) {
   }
 }
 
-/** Groups the files into `{ name, members }`, each for one process. */
-function batches(names) {
-  const groups = new Map()
-  for (const name of names) {
-    const key = isWhole ? batchOf(name) : name
-    groups.set(key, [...(groups.get(key) ?? []), name])
-  }
-  return [...groups].map(([name, members]) => ({ name, members }))
+/** One job for each process. */
+function testJobs(names, options = {}) {
+  return [...new Set(names.map(batchOf))].map((batch) => {
+    const members = names.filter((name) => batchOf(name) === batch)
+    return { cost: record.costOf(members), run: () => runBatch(members.length > 1 ? batch : members[0], members, options) }
+  })
 }
 
 /**
@@ -153,51 +126,47 @@ function batches(names) {
  * @param options.engine The directory of another `dockerd` than the installed one.
  * @param options.label Tells this run of the files from their usual one.
  */
-function testJob({ name, members }, { node = process.execPath, engine, label = '', limitMs, isSpare } = {}) {
-  const paths = members.map((each) => join(tests, `${each}.test.js`))
-  const title = `${label}${name}`
-  const kind = kindOf(members[0])
-  const isBatch = members.length > 1
+async function runBatch(batch, members, { node = process.execPath, engine, label = '' }) {
+  const title = `${label}${batch}`
+  const paths = members.map((name) => join('dist', 'test', `${name}.test.js`))
   const options = {
-    limitMs,
-    isSpare,
+    limitMs: Math.max(...members.map(limitMsOf)),
     // Simulations make much garbage that dies young.
-    flags: kind === 'computes' ? ['--min-semi-space-size=16'] : [],
-    args: isBatch || label !== '' ? [title.replace(/\W+/g, '-')] : [],
-    variables: {
-      SKEIN_TEST_FILES: paths.join(delimiter),
-      ...(engine && { SKEIN_TEST_DOCKERD: join(engine, 'dockerd') }),
-    },
+    flags: computes(members[0]) ? ['--min-semi-space-size=16'] : [],
+    variables: engine && { SKEIN_TEST_DOCKERD: join(engine, 'dockerd') },
+    maySkip: plan.maySkip,
   }
-  const run = async () => {
-    const { failed, words, reasons } = await progress.during(title, async () => {
-      const program = await node
-      if (program === undefined) return { reasons: [] }
-      return runTapFile(title, isBatch ? 'scripts/test/batch.mjs' : paths[0], { ...options, node: program })
-    })
-    skips.push(...reasons)
-    if (values.times) progress.say(`${title}: ${progress.seconds.get(title)} s`)
-    if (failed > 0) progress.say(`\n${words}`)
+  const { failed, words, reasons, costs } = await progress.during(title, async () => {
+    const program = await node
+    return program === undefined ? { reasons: [], costs: [] } : runTapFiles(title, paths, { ...options, node: program })
+  })
+  skips.push(...reasons)
+  for (const [path, cost] of costs) {
+    const file = `${label}${members[paths.indexOf(path)]}`
+    record.note(file, cost)
+    if (plan.times) progress.say(`${file}: ${cost.wall.toFixed(1)} s, ${cost.cpu.toFixed(1)} s of processor time`)
   }
-  return { name, kind, lanes: crowded.includes(name) ? 2 : 1, run }
+  if (failed > 0) progress.say(`\n${words}`)
 }
 
-/** Takes the path of a compiled file or of its source. */
-function nameOf(path) {
-  return relative(path.endsWith('.ts') ? 'test' : tests, path).replace(/\.test\.[jt]s$/, '')
+/** A file that takes longer hangs. Each limit is several times what the longest such file takes on a busy machine. */
+function limitMsOf(name) {
+  if (moreSeeds.includes(name)) return 1_800_000
+  return isInSuite('main', name) ? 240_000 : 900_000
 }
 
 /** Lists the sources, because dist/ still holds the files that were moved or removed since an earlier build. */
-function allNames() {
+function listNames() {
   const paths = readdirSync('test', { recursive: true }).filter((path) => path.endsWith('.test.ts'))
-  const names = paths.map((path) => nameOf(join('test', path))).sort()
-  const gone = longest.find((name) => !names.some((each) => batchOf(each) === name))
-  if (gone !== undefined) throw new Error(`${gone} is named among the longest in scripts/test/suites.mjs, and is not there`)
-  return names
+  return paths.map((path) => path.replaceAll('\\', '/').replace(/\.test\.ts$/, '')).sort()
 }
 
-/** The checks, whose failures should show early, then the longest, then the rest. */
-function rankOf(name) {
-  if (checks.some(([each]) => each === name)) return -1
-  return longest.includes(name) ? longest.indexOf(name) : longest.length
+function readPlan() {
+  const args = process.argv.slice(2).map((each) => (isAbsolute(each) ? relative(root, each) : each))
+  try {
+    return planOf(args, allNames)
+  } catch ({ message }) {
+    console.error(message)
+    process.exit(1)
+  }
 }

@@ -1,15 +1,50 @@
-// Runs the test files of SKEIN_TEST_FILES in one process. Loading tap costs half a second, more than most pure test files take.
+// Runs the test files of SKEIN_TEST_FILES in one process. Loading tap and lib/ costs more than most files take.
+// Reports to the runner which file and which tests are under way, and what each file has cost.
 import { once } from 'node:events'
 import { delimiter } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
+import { processorSeconds } from './processor-time.mjs'
+import { report } from './reports.mjs'
 
-// A file's teardowns run when its own tests are done. Tap would keep them to the end, and end as soon as it is idle.
-const teardowns = []
-t.teardown = (act) => void teardowns.push(act)
+const paths = process.env.SKEIN_TEST_FILES.split(delimiter)
+let current = paths[0]
+let before = { wall: 0, cpu: 0 }
 
-for (const path of process.env.SKEIN_TEST_FILES.split(delimiter)) {
-  await import(pathToFileURL(path).href)
-  if (!t.idle) await once(t, 'idle')
-  while (teardowns.length > 0) await teardowns.pop()()
+reportTestsOf(t, [])
+process.once('exit', reportCost)
+
+if (paths.length === 1) await import(pathToFileURL(current).href)
+else await runInTurn()
+
+async function runInTurn() {
+  // A file's teardowns run when its own tests are done. Tap would keep them to the end, and end as soon as it is idle.
+  const teardowns = []
+  t.teardown = (act) => void teardowns.push(act)
+  for (const path of paths) {
+    if (path !== current) reportCost()
+    current = path
+    report({ type: 'file', path })
+    // No file inherits the settings of the file before it. The runner limits each file's time.
+    t.jobs = 1
+    t.setTimeout(0)
+    await import(pathToFileURL(path).href)
+    if (!t.idle) await once(t, 'idle')
+    while (teardowns.length > 0) await teardowns.pop()()
+  }
+}
+
+/** Tap itself names a test only with its first result, which a test that hangs may never have. */
+function reportTestsOf(parent, names) {
+  parent.on('subtestStart', (test) => {
+    report({ type: 'begin', names: [...names, test.name] })
+    reportTestsOf(test, [...names, test.name])
+  })
+  parent.on('subtestEnd', (test) => report({ type: 'end', names: [...names, test.name] }))
+}
+
+function reportCost() {
+  const now = { wall: process.uptime(), cpu: processorSeconds() }
+  report({ type: 'cost', path: current, wall: now.wall - before.wall, cpu: Math.max(0, now.cpu - before.cpu) })
+  before = now
 }

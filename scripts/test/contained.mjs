@@ -1,7 +1,7 @@
 // Runs a command so that nothing of it stays behind: no process, and no temporary file.
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { constants, setPriority, tmpdir } from 'node:os'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -16,10 +16,9 @@ const all = new Set()
  * A process group of its own, with a temporary directory of its own. `ended` resolves to `{ end, left }` when nothing of it is left: `end` is the
  * exit code or signal, `left` names the processes that had to be killed.
  */
-export function startContained(command, args, { env = process.env, stdio = ['ignore', 'pipe', 'pipe'], isSpare = false } = {}) {
+export function startContained(command, args, { env = process.env, stdio = ['ignore', 'pipe', 'pipe'] } = {}) {
   const scratch = mkdtempSync(join(tmpdir(), 'skein-test-'))
   const child = spawn(command, args, { env: { ...env, TMPDIR: scratch }, stdio, detached: true })
-  if (isSpare) child.once('spawn', () => lowerPriority(child.pid))
   const contained = { child, killGroup: () => killGroup(child.pid) }
   contained.ended = end(child, scratch).finally(() => all.delete(contained))
   all.add(contained)
@@ -48,21 +47,15 @@ async function end(child, scratch) {
   return { end: ended, left }
 }
 
-/** Linux may share the processors equally among sessions, so the session is lowered too. */
-function lowerPriority(pid) {
-  try {
-    setPriority(pid, constants.priority.PRIORITY_LOW)
-    writeFileSync(`/proc/${pid}/autogroup`, String(constants.priority.PRIORITY_LOW))
-  } catch {
-    // The system has no such groups.
-  }
+function killGroup(leader) {
+  if (leader !== undefined) kill(-leader)
 }
 
-function killGroup(leader) {
+function kill(pid) {
   try {
-    if (leader !== undefined) process.kill(-leader, 'SIGKILL')
+    process.kill(pid, 'SIGKILL')
   } catch {
-    // The group has no process left.
+    // It has ended meanwhile.
   }
 }
 
@@ -76,7 +69,7 @@ async function endMarked(scratch) {
     if (performance.now() - startedMs > CLEANING_MS) {
       for (const { pid, words } of found) {
         killed.set(pid, words)
-        process.kill(pid, 'SIGKILL')
+        kill(pid)
       }
     }
     await sleep(ASK_AGAIN_MS)

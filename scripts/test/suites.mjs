@@ -1,61 +1,64 @@
-// Says which test files belong to which suite, and how each file uses the machine. A name is a path below test/, or its beginning.
+// Says which test files belong to which suite, and which share a process. A name is a path below test/, or its beginning.
 
-/** Suites that `npm test` leaves out. `system` needs more than Node; the others test the tests, the benchmarks or the prose. */
-const separate = {
+/** `main` is `npm test`, and `process` the rest that needs only Node. `system` needs root or other programs. */
+export const tiers = ['main', 'process', 'system']
+
+/** The later nine tenths of the two longest simulations' seeds. */
+export const moreSeeds = ['sim/raft-more-seeds', ...[2, 3, 4, 5].map((part) => `drill/simulated/seeds-${part}`)]
+
+const mutants = ['raft/mutants', 'sim/mutants', 'grader/mutants']
+
+/** The suites that name their files. */
+const named = {
   system: ['system/', 'drill/drill'],
-  mutants: ['raft/mutants', 'sim/mutants', 'grader/mutants'],
+  mutants,
   bench: ['bench/'],
   prose: ['prose', 'raft/readme', 'overlay/readme'],
+  release: [...moreSeeds, ...mutants],
 }
 
-/** Files that mostly wait for timers, processes, networks, engines or browsers. */
-const waiting = [
+/** `quick` is the pure part of `main`. */
+export const suites = [...new Set([...tiers, 'quick', ...Object.keys(named)])]
+
+/** Files that use real timers, processes, sockets, disks or the repository. */
+const impure = [
+  'architecture',
   'chaos/',
   'cli/',
   'cluster/',
-  'drill/drill',
+  'docs',
   'drivers/',
   'examples/',
+  'manager/damaged-database',
+  'optional-options',
   'overlay/datagram/',
   'overlay/transport/',
-  'peer/membership/live-membership',
-  'scripts/',
-  'raft/lease',
-  'raft/runner/raft-runner',
-  'raft/runner/snapshots/snapshots',
-  'raft/stalls',
-  'raft/wal/inspect',
-  'system/',
-  'tutorials/',
-  'raft/autopilot/',
-]
-
-/** The files of each of these folders share a process, as the pure files of every folder do. */
-const batched = ['cli/', 'drivers/docker/', 'overlay/datagram/', 'overlay/gossip/', 'overlay/swim/', 'peer/discovery/']
-
-/** These files share a process, and so an engine. The others stop, fill or configure theirs, or need several. */
-const onOneEngine = ['system/compose', 'system/docker-contract', 'system/docker-health', 'system/http-containers']
-
-/** Files that compute, but use real disks, timers, processes or the repository. */
-const impure = [
-  'architecture',
-  'docs',
   'package',
-  'manager/damaged-database',
   'peer/app-events',
+  'peer/membership/live-membership',
+  'public-api',
+  'raft/autopilot/',
   'raft/hard-times',
+  'raft/lease',
   'raft/lost-state',
   'raft/membership-races',
   'raft/raft',
   'raft/runner/chaos',
   'raft/runner/elections/ticker',
   'raft/runner/metrics',
+  'raft/runner/raft-runner',
+  'raft/runner/snapshots/snapshots',
+  'raft/stalls',
   'raft/wal/fire',
+  'raft/wal/inspect',
   'raft/wal/real-disk',
+  'scripts/',
   'storage/storage',
+  'support/',
+  'tutorials/',
 ]
 
-/** Seeded simulations and fuzzing that take several seconds a file. */
+/** Seeded simulations, properties and fuzzing that take several seconds a file. */
 const simulations = [
   'compose/budget',
   'coordination/chaos',
@@ -64,8 +67,10 @@ const simulations = [
   'drill/simulated',
   'fuzz/',
   'grader/',
+  'orchestrator/converges',
   'orchestrator/rollout/simulation',
   'overlay/gossip/attack',
+  'overlay/gossip/comparison',
   'overlay/gossip/field-bugs',
   'overlay/gossip/large',
   'overlay/swim/attack',
@@ -73,6 +78,7 @@ const simulations = [
   'overlay/swim/news',
   'overlay/swim/storms',
   'overlay/swim/swim-runner',
+  'overlay/swim/sync-budget',
   'overlay/swim/targets',
   'peer/discovery/network-gossip',
   'peer/keys/certificate-renewal',
@@ -80,64 +86,36 @@ const simulations = [
   'sim/',
 ]
 
-/** These files start first, so that no processor waits for one of them at the end. */
-export const longest = [
-  'system/shop-tutorial',
-  'system/namespaces',
-  'system/names-containers',
-  'system/voting-app',
-  'system/packets',
-  'system/one-engine',
-  'system/image-pins',
-  'system/docker-data',
-  'system/images',
-  'system/docker-containers',
-  'system/names-hosts',
-  'system/docker-networks',
-  'system/overlay-namespaces',
-  'system/container-host',
-  'system/docker-outages',
-  'system/dashboard',
-  'system/chaos',
-  'cluster/upgrade',
-  'cluster/coordination-chaos',
-  'cluster/rollouts',
-  'cluster/deployments',
-  'cluster/stack-scripts',
-  'cluster/renewal',
-  'cluster/security',
-  'cluster/scripts',
-  'cluster/lost-state',
-  'cluster/in-memory',
-  'cluster/network-faults',
-  'cluster/ports',
-  'cluster/demo',
-  'cluster/roles',
-  'cluster/suspended',
-  'cli/*',
-  'drill/simulated/seeds-2',
-  'drill/simulated/seeds-3',
-  'drill/simulated/seeds-4',
-  'drill/simulated/seeds-5',
-  'sim/raft-more-seeds',
-  'drill/simulated/seeds-1',
-  'overlay/swim/*',
-  'overlay/gossip/*',
-  'dispatcher/leader-change',
-  'drill/simulated',
+/** The impure files that `npm test` runs: real peers with real tasks and routes, and the layers. */
+const smoke = ['architecture', 'cluster/audit', 'cluster/http', 'cluster/waiting']
+
+/** The files of each of these folders share a process. */
+const batched = [
+  'cli/',
+  'drivers/docker/',
+  'overlay/datagram/',
+  'overlay/gossip/',
+  'overlay/swim/',
+  'overlay/transport/',
+  'peer/discovery/',
+  'virtual/',
 ]
 
-/** These files wait too, but keep many processes or a stream of calls busy, so each takes the room of two. */
-export const crowded = [
-  'cluster/busy-app',
-  'cluster/coordination-chaos',
-  'cluster/demo',
-  'cluster/old-managers',
-  'cluster/rollouts',
-  'cluster/second-release',
-  'cluster/secrets',
-  'cluster/upgrade',
-  'system/chaos',
+/** The pure files share a few processes, by the first letters of their names. */
+const pureBatches = ['a-c', 'd-m', 'n-o', 'p-r', 's-z']
+
+/** These files share a process, and so its engines. The others stop, fill or configure their engines or their hosts. */
+const onSharedEngines = [
+  'system/compose',
+  'system/docker-containers',
+  'system/docker-contract',
+  'system/docker-files',
+  'system/docker-health',
+  'system/docker-logs',
+  'system/http-containers',
+  'system/packed',
+  'system/ports-machines',
+  'system/quick-start-container',
 ]
 
 /** The tests of images, builds and names. They depend on the engine's version and on its image store. */
@@ -157,28 +135,26 @@ export const onEachNode = ['cluster/http2', 'cluster/kept-proxy']
 /** These files judge times on a whole cluster, so nothing runs beside them. They run last. */
 export const solitary = ['drill/drill', 'system/one-kubernetes']
 
-/** The later seeds of the two longest simulations. They alone would take half of the time of `npm test`, so they need `--all-seeds`. */
-export const moreSeeds = ['sim/raft-more-seeds', ...[2, 3, 4, 5].map((part) => `drill/simulated/seeds-${part}`)]
-
-export const suites = ['main', 'quick', ...Object.keys(separate)]
-
 export function isInSuite(suite, name) {
-  if (suite in separate) return isAmong(separate[suite], name)
-  if (isAmong(Object.values(separate).flat(), name)) return false
-  return suite === 'main' || !isAmong([...waiting, ...impure, ...simulations], name)
+  if (suite in named) return isAmong(named[suite], name)
+  if (isAmong(Object.values(named).flat(), name)) return false
+  const isSlow = isAmong([...impure, ...simulations], name)
+  if (suite === 'quick') return !isSlow && !name.startsWith('virtual/')
+  return suite === (isSlow && !smoke.includes(name) ? 'process' : 'main')
 }
 
-/** The name of the process that runs this file. Loading tap and lib/ costs a second, which is more than most files take. */
+/** The name of the process that runs this file. Loading tap and lib/ costs a second or two, which is more than most files take. */
 export function batchOf(name) {
-  if (onOneEngine.includes(name)) return 'system/one-engine'
+  if (onSharedEngines.includes(name)) return 'system/shared-engines'
   if (name.startsWith('system/kubernetes-')) return 'system/one-kubernetes'
+  if (isInSuite('quick', name)) return `pure ${pureBatches.find((range) => name[0] <= range.at(-1))}`
   const folder = batched.find((start) => name.startsWith(start))
-  if (folder !== undefined) return `${folder}*`
-  return isInSuite('quick', name) && name.includes('/') ? `${name.split('/')[0]}/*` : name
+  return folder === undefined ? name : `${folder}*`
 }
 
-export function kindOf(name) {
-  return isAmong(waiting, name) ? 'waits' : 'computes'
+/** False for the files that run peers or programs in real time. */
+export function computes(name) {
+  return !isAmong([...impure, ...named.system], name)
 }
 
 function isAmong(beginnings, name) {

@@ -1,4 +1,5 @@
-// Runs one file of tests as a process of its own and counts its results.
+// Runs files of tests in a process of their own, and counts the results.
+import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { SourceMap } from 'node:module'
 import { delimiter, dirname, join } from 'node:path'
@@ -6,73 +7,70 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { Parser } from 'tap-parser'
 import { startContained } from './contained.mjs'
+import { readLine } from './reports.mjs'
 
-/** A file that takes longer hangs: the longest takes three minutes, and several times as long on a busy machine. */
-const LIMIT_MS = 900_000
-/** Tap's own limit, unless a file sets another, is this much shorter, so that tap can report which test hangs. */
-const TAP_LEAD_MS = 60_000
+const BATCH = fileURLToPath(new URL('batch.mjs', import.meta.url))
 const LEAN = fileURLToPath(new URL('lean.cjs', import.meta.url))
-const STDERR_MAX = 4_000
+const OUTPUT_MAX = 4_000
 
 /**
- * Resolves to `{ passed, failed, skipped, reasons, words }`. `reasons` says why each test was skipped, and `words` tells what
- * failed, each failure with its path of names.
+ * Resolves to `{ passed, failed, skipped, reasons, words, costs }`. `reasons` says why each test was skipped, and `words` tells
+ * what failed, each failure with its path of names. `costs` has each file's `{ wall, cpu }` by its path.
+ * @param options.limitMs When one file has taken this long, the process is killed with all that it started.
  * @param options.node Path of the program that runs it. Default: the one that runs this.
  * @param options.flags Flags for Node.
- * @param options.args Arguments for the file: tap names its temporary directories after them, so that the file can run twice at once.
  * @param options.variables Further environment variables.
- * @param options.limitMs After this time the file is killed, with every process that it started.
- * @param options.isSpare The file gets only the processor time that others leave.
+ * @param options.maySkip A skip whose reason does not match this pattern is a failure.
  */
-export async function runTapFile(
-  name,
-  path,
-  { node = process.execPath, flags = [], args = [], variables, limitMs = LIMIT_MS, isSpare } = {},
-) {
+export async function runTapFiles(name, paths, { limitMs, node = process.execPath, flags = [], variables, maySkip = /(?:)/ }) {
   // A test that starts `node` by name gets the same version.
   const env = {
     ...process.env,
     ...variables,
     NODE_EXTRA_CA_CERTS: undefined, // tests reach no outside server, and reading the file triples the cost of starting Node
     PATH: `${dirname(node)}${delimiter}${process.env.PATH}`,
-    TAP_TIMEOUT: String((Math.max(LIMIT_MS, limitMs) - TAP_LEAD_MS) / 1_000),
+    SKEIN_TEST_FILES: paths.join(delimiter),
+    TAP_TIMEOUT: '0', // tap's own limit cannot end a test that spins
   }
-  const { child, killGroup, ended } = startContained(node, ['--require', LEAN, ...flags, path, ...args], { env, isSpare })
+  // Tap names its temporary directories after the arguments, so a file can run twice at once.
+  const mark = randomBytes(4).toString('hex')
+  const { child, killGroup, ended } = startContained(node, ['--require', LEAN, ...flags, BATCH, mark], { env })
   const counts = { passed: 0, failed: 0, reasons: [] }
   const words = []
   const parser = new Parser()
   watchTests(parser, [name], counts, words)
-  const underWay = followTests(child.stdout)
-  let stderr = ''
-  child.stderr.setEncoding('utf8').on('data', (text) => {
-    stderr = (stderr + text).slice(-STDERR_MAX)
-  })
-  let late
+  let isLate = false
   const timer = setTimeout(() => {
-    late = underWay()
+    isLate = true
     killGroup()
   }, limitMs)
+  const seen = follow(child, parser, () => timer.refresh())
   const [{ end, left }, results] = await Promise.all([
     ended,
     new Promise((resolve) => parser.on('complete', resolve).on('error', () => undefined) && child.stdout.pipe(parser)),
   ])
   clearTimeout(timer)
-  if (end !== 0) removeFixtures(path)
+  if (end !== 0) removeFixtures(mark)
   // Failures outside any test: a file that crashed, left a handle open or holds no test.
   const isEmpty = end === 0 && results.count === 0 && results.plan.skipReason === 'no tests found'
-  if (results.plan.skipAll && !isEmpty) counts.reasons.push(results.plan.skipReason || name)
-  if (late !== undefined) {
+  if (results.plan.skipAll && !isEmpty && end === 0) counts.reasons.push(results.plan.skipReason || name)
+  const place = seen.path === undefined ? name : `${name} (${seen.path})`
+  if (isLate) {
     counts.failed = Math.max(1, counts.failed)
-    words.push(
-      `not ok: ${[name, ...late.names].join(' > ')}: it had not ended after ${limitMs / 1_000} s; last result: ${late.last}`,
-    )
+    for (const test of innermost([...seen.underWay]))
+      words.push(`not ok: ${place} > ${test}: it had not ended after ${limitMs / 1_000} s; last result: ${seen.lastResult}`)
   } else if (counts.failed === 0 && (end !== 0 || !results.ok || isEmpty)) {
     counts.failed++
-    words.push(`not ok: ${name}: ${isEmpty ? 'it holds no test' : `it ended with ${end}`}`)
+    words.push(`not ok: ${place}: ${isEmpty ? 'it holds no test' : `it ended with ${end}`}`)
+  }
+  for (const reason of counts.reasons.filter((each) => !maySkip.test(each))) {
+    counts.failed++
+    words.push(`not ok: ${name}: a test was skipped that this machine should run: ${reason}`)
   }
   if (counts.failed > 0 && left.length > 0) words.push(`${name} left processes, which were killed:\n${left.join('\n')}`)
-  if (counts.failed > 0 && stderr !== '') words.push(`${name} said last:\n${stderr}`)
-  return { ...counts, skipped: counts.reasons.length, words: inSources(words.join('\n')) }
+  if (counts.failed > 0 && seen.output !== '') words.push(`${name} said last:\n${seen.output}`)
+  const reasons = counts.reasons.filter((each) => maySkip.test(each))
+  return { ...counts, reasons, skipped: reasons.length, words: inSources(words.join('\n')), costs: seen.costs }
 }
 
 /** Counts the innermost tests (those whose children are assertions, not tests), and notes what failed. */
@@ -95,26 +93,45 @@ function watchTests(parser, path, counts, words) {
   })
 }
 
-/** Tells which tests are under way, from the outermost in, and the last result. Tap names a test only when it has its first result. */
-function followTests(stdout) {
-  const names = []
-  let last = 'none'
-  createInterface({ input: stdout }).on('line', (line) => {
-    const [, indent, begun, result] = line.match(/^((?: {4})*)(?:# Subtest: (.*)|((?:not )?ok \d.*))/) ?? []
-    if (indent === undefined) return
-    names.splice(indent.length / 4, Number.POSITIVE_INFINITY, ...(begun === undefined ? [] : [begun]))
-    last = result ?? last
+/** Returns an object that stays current: the file and the tests under way, the last result and output, and the costs. */
+function follow({ stdout, stderr }, parser, onFile) {
+  const seen = { path: undefined, underWay: new Set(), lastResult: 'none', output: '', costs: new Map() }
+  const keep = (text) => {
+    seen.output = (seen.output + text).slice(-OUTPUT_MAX)
+  }
+  const handlers = {
+    file({ path }) {
+      seen.path = path
+      onFile()
+    },
+    begin: ({ names }) => seen.underWay.add(names.join(' > ')),
+    end: ({ names }) => seen.underWay.delete(names.join(' > ')),
+    // The process around a lab reports its first file again.
+    cost: ({ path, wall, cpu }) => seen.costs.has(path) || seen.costs.set(path, { wall, cpu }),
+  }
+  createInterface({ input: stderr }).on('line', (line) => {
+    const { text, message } = readLine(line)
+    keep(text)
+    handlers[message?.type]?.(message)
   })
-  return () => ({ names: [...names], last })
+  createInterface({ input: stdout }).on('line', (line) => {
+    if (/^ *(not )?ok \d/.test(line)) seen.lastResult = line.trim()
+  })
+  parser.on('extra', keep)
+  return seen
 }
 
-/** Removes the test directories of a file that was killed. Tap names them after the file. */
-function removeFixtures(path) {
+function innermost(tests) {
+  if (tests.length === 0) return ['outside any test, perhaps with a handle open']
+  return tests.filter((test) => !tests.some((other) => other.startsWith(`${test} > `)))
+}
+
+/** Removes the test directories of a process that was killed. */
+function removeFixtures(mark) {
   const fixtures = join('.tap', 'fixtures')
-  const start = path.replace(/[^a-zA-Z0-9._-]+/g, '-')
   try {
     for (const name of readdirSync(fixtures)) {
-      if (name.startsWith(start)) rmSync(join(fixtures, name), { recursive: true, force: true })
+      if (name.includes(mark)) rmSync(join(fixtures, name), { recursive: true, force: true })
     }
   } catch (error) {
     if (error.code !== 'ENOENT') throw error // no test made any

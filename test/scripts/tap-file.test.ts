@@ -10,11 +10,16 @@ interface Outcome {
   readonly skipped: number
   readonly reasons: readonly string[]
   readonly words: string
+  readonly costs: ReadonlyMap<string, { readonly wall: number; readonly cpu: number }>
 }
-type RunTapFile = (name: string, path: string, o?: { readonly limitMs: number }) => Promise<Outcome>
+type RunTapFiles = (
+  name: string,
+  paths: readonly string[],
+  o: { readonly limitMs: number; readonly maySkip?: RegExp },
+) => Promise<Outcome>
 
 const script = new URL('../../../scripts/test/tap-file.mjs', import.meta.url).href
-const { runTapFile } = (await import(script)) as { readonly runTapFile: RunTapFile }
+const { runTapFiles } = (await import(script)) as { readonly runTapFiles: RunTapFiles }
 
 /** Starts a process in a session of its own and one in the same group, says where they and its temporary directory are, and never ends. */
 const hanging = `
@@ -29,7 +34,9 @@ t.test('outer', async (t) => {
     const pids = [true, false].map((detached) => spawn('sleep', ['1000'], { detached, stdio: 'inherit' }).pid)
     const dir = mkdtempSync(join(tmpdir(), 'left-'))
     writeFileSync(process.env.STARTED, JSON.stringify({ pids, dir }))
-    await new Promise((resolve) => setTimeout(resolve, 1e6))
+    console.log('its last words')
+    // Even its timers are blocked.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
   })
 })`
 
@@ -37,17 +44,18 @@ t.test('a file of tests that hangs is ended with all that it started, and the wo
   const dir = t.testdir({ 'hanging.test.mjs': hanging })
   const started = join(dir, 'started.json')
   process.env.STARTED = started
-  const outcome = await runTapFile('hanging', join(dir, 'hanging.test.mjs'), { limitMs: 20_000 })
+  const outcome = await runTapFiles('hanging', [join(dir, 'hanging.test.mjs')], { limitMs: 20_000 })
   t.match(outcome, { passed: 1, failed: 1 })
-  t.match(outcome.words, /hanging > outer: it had not ended after 20 s; last result: ok 1 - passes/)
+  t.match(outcome.words, /hanging > outer > waits for ever: it had not ended after 20 s; last result: ok 1 - passes/)
+  t.match(outcome.words, /said last:\nits last words/)
   const left = JSON.parse(readFileSync(started, 'utf8')) as { readonly pids: readonly number[]; readonly dir: string }
   for (const pid of left.pids) await until(`process ${pid} is gone`, () => readProcess(pid) === undefined, 5_000)
   t.notOk(existsSync(left.dir), 'its temporary directory is gone')
 })
 
-async function outcomeOf(t: Test, body: string): Promise<Outcome> {
+async function outcomeOf(t: Test, body: string, maySkip = /./): Promise<Outcome> {
   const dir = t.testdir({ 'one.test.mjs': `import t from ${JSON.stringify(import.meta.resolve('tap'))}\n${body}` })
-  return await runTapFile('one', join(dir, 'one.test.mjs'))
+  return await runTapFiles('one', [join(dir, 'one.test.mjs')], { limitMs: 200_000, maySkip })
 }
 
 for (const stray of ['setImmediate(() => { throw new Error("astray") })', 'void Promise.reject(new Error("astray"))'])
@@ -72,5 +80,25 @@ t.test(
     )
     t.match(outcome, { passed: 1, failed: 2, skipped: 1, reasons: ['needs a moon'] })
     t.match(outcome.words, /not ok: one > fails > should be equal.*test\/documents\.ts:\d+/s)
+  },
+)
+
+t.test('a skip fails unless its reason is allowed', async (t) => {
+  const body = `for (const skip of ['needs a moon', 'needs docker']) t.test('a', { skip }, async (t) => t.pass())`
+  t.match(await outcomeOf(t, body, /moon/), { failed: 1, skipped: 1, words: /should run: needs docker/ })
+})
+
+t.test(
+  'each file of a process has its own cost, with that of its children',
+  { skip: process.platform !== 'linux' && 'needs /proc' },
+  async (t) => {
+    const file = `import { execFileSync } from 'node:child_process'
+    import t from ${JSON.stringify(import.meta.resolve('tap'))}
+    t.test('a', async (t) => t.ok(execFileSync(process.execPath, ['-e', 'while (process.cpuUsage().user < 300_000);'])))`
+    const dir = t.testdir({ 'a.mjs': file, 'b.mjs': file })
+    const paths = [join(dir, 'a.mjs'), join(dir, 'b.mjs')]
+    const { passed, costs } = await runTapFiles('both', paths, { limitMs: 200_000 })
+    t.strictSame([passed, [...costs.keys()]], [2, paths])
+    for (const { cpu } of costs.values()) t.ok(cpu > 0.25)
   },
 )

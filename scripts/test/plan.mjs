@@ -1,0 +1,37 @@
+// Turns the runner's command line into what it runs. CONTRIBUTING.md describes the flags.
+import { parseArgs } from 'node:util'
+import { filesOf, partsOf } from './parts.mjs'
+import { isInSuite, moreSeeds, suites, tiers } from './suites.mjs'
+
+const options = {
+  'all-seeds': { type: 'boolean' },
+  engine: { type: 'string' },
+  'may-skip': { type: 'string', default: '' },
+  node: { type: 'string', multiple: true, default: [] },
+  record: { type: 'boolean' },
+  suite: { type: 'string', multiple: true, default: [] },
+  times: { type: 'boolean' },
+}
+
+/**
+ * Returns the flags' values, the `names` of the files to run, and the suites that run `whole`, with their checks.
+ * @throws an error whose message is for the user
+ */
+export function planOf(args, allNames) {
+  const { positionals: parts, values } = parseArgs({ args, options, allowPositionals: true })
+  const unknown = values.suite.find((each) => !suites.includes(each))
+  if (unknown !== undefined) throw new Error(`--suite: expected one of ${suites.join(', ')}, got ${unknown}`)
+  const namesIn = (some) =>
+    allNames.filter((name) => some.some((suite) => isInSuite(suite, name)) || (values['all-seeds'] && moreSeeds.includes(name)))
+  const givenOr = (usual) => (values.suite.length > 0 ? values.suite : usual)
+  const flags = { ...values, maySkip: new RegExp(values['may-skip']) }
+  if (parts.length === 0) return { ...flags, whole: givenOr(['main']), names: namesIn(givenOr(['main'])) }
+
+  const names = parts.flatMap((part) => {
+    // A part that has no file in the suites, such as `mutants`, runs from wherever it is.
+    const found = [namesIn(givenOr(tiers)), allNames].map((among) => filesOf(part, among)).find(({ length }) => length > 0)
+    if (found !== undefined) return found
+    throw new Error(`No test matches "${part}". Name a file below test/, or one of these parts:\n${partsOf(allNames).join(', ')}`)
+  })
+  return { ...flags, whole: [], names: [...new Set(names)].sort() }
+}

@@ -1,0 +1,78 @@
+import { spawnSync } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { root } from '../documents.js'
+
+const load = (name: string) => import(new URL(`../../../scripts/test/${name}.mjs`, import.meta.url).href)
+const [{ planOf }, { Record }, { inOrder, mayBegin, runTogether }] = await Promise.all(['plan', 'record', 'schedule'].map(load))
+
+const names = [
+  'cluster/blobs',
+  'manager/volumes',
+  'sim/mutants',
+  'sim/raft',
+  'sim/raft-more-seeds',
+  'system/docker-data',
+  'system/volume-moves',
+  'virtual/blobs',
+]
+
+t.test('suites, parts and paths select their files', async (t) => {
+  const volumes = ['manager/volumes', 'system/docker-data', 'system/volume-moves']
+  for (const [line, expected] of [
+    ['--times', ['manager/volumes', 'virtual/blobs']],
+    ['--suite quick', ['manager/volumes']],
+    ['--suite process --all-seeds', ['cluster/blobs', 'sim/raft', 'sim/raft-more-seeds']],
+    ['--suite release', ['sim/mutants', 'sim/raft-more-seeds']],
+    ['volumes', volumes],
+    ['Volume manager', volumes],
+    ['--suite system volumes', volumes.slice(1)],
+    ['blobs', ['cluster/blobs', 'virtual/blobs']],
+    ['raft', ['sim/raft']],
+    ['mutants', ['sim/mutants']],
+    ['cluster/blobs', ['cluster/blobs']],
+    ['./test/virtual/', ['virtual/blobs']],
+    ['test/sim/mutants.test.ts dist/test/sim/raft.test.js', ['sim/mutants', 'sim/raft']],
+  ] as const)
+    t.strictSame(planOf(line.split(' '), names).names, expected, line)
+  for (const part of ['volums', 'vol', '', '.*', 'test/gone.test.ts'])
+    t.throws(() => planOf(['blobs', part], names), /No test matches/, part)
+})
+
+t.test('every file belongs to exactly one of the suites', async (t) => {
+  const paths = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+  const all = paths.flatMap((path) => /^(.*)\.test\.ts$/.exec(path)?.[1] ?? []).sort()
+  const suites = ['main', 'process', 'system', 'prose', 'bench', 'release']
+  t.strictSame(suites.flatMap((suite) => planOf(['--suite', suite], all).names).sort(), all)
+})
+
+t.test('a part that matches no test fails, and lists the parts', async (t) => {
+  const result = spawnSync(process.execPath, [join(root, 'scripts', 'test.mjs'), 'volums'], { encoding: 'utf8' })
+  t.match(result, { status: 1, stderr: /^No test matches "volums".*\n.*raft, .*volumes, / })
+})
+
+t.test('the record prefers the newest figures, forgets removed files, and names the ten dearest', async (t) => {
+  const dir = t.testdir({ old: '9.0\t9.0\ta\n2.0\t1.0\tb\n1.0\t1.0\tgone\n', new: '4.0\t3.0\ta\ndamaged\n' })
+  const record = new Record(['old', 'new', 'missing'].map((name) => join(dir, name)))
+  t.strictSame(record.costOf(['a', 'b']), { wall: 6, cpu: 4 })
+  for (let cpu = 1; cpu <= 12; cpu++) record.note(`f${cpu}`, { wall: 20, cpu })
+  t.match(record.dearest(), /^wall.*\n20.0\t12.0\tf12\n(.*\n){8}20.0\t3.0\tf3$/)
+  record.write(join(dir, 'new'), ['a', 'f1', 'never-run'])
+  t.equal(readFileSync(join(dir, 'new'), 'utf8'), 'wall\tcpu\tfile\n4.0\t3.0\ta\n20.0\t1.0\tf1\n')
+})
+
+t.test('the longest jobs begin first, and further ones only in idle time', async (t) => {
+  const begun: number[] = []
+  const jobs = [1, 30, 5].map((wall) => ({ cost: { wall, cpu: 1 }, run: async () => begun.push(wall) }))
+  await runTogether(inOrder(jobs), 2, new AbortController().signal)
+  t.strictSame(begun, [30, 5, 1])
+  for (const [cpu, running, idle, expected] of [
+    [10, 1, 0, true],
+    [1, 2, 0, false],
+    [1, 2, 0.3, true],
+    [10, 2, 0.3, false],
+    [1, 6, 2, false],
+  ])
+    t.equal(mayBegin({ wall: 10, cpu }, { running, processors: 2, idle }), expected)
+})
