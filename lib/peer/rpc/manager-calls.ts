@@ -74,7 +74,7 @@ function readLogLine(value: unknown): v.InferOutput<typeof lineSchema> {
 
 /**
  * Waits up to `linkWithinMs` for a link to `node`. The pool alone would wait for a dead manager until the call's deadline.
- * @throws {SkeinError} ERR_SKEIN_UNREACHABLE
+ * @throws {SkeinError} ERR_SKEIN_UNREACHABLE, unless the signal has ended the wait
  */
 export async function linked(
   pool: Pick<LinkPool, 'link' | 'observe'>,
@@ -95,5 +95,5 @@ export async function linked(
   await over.promise
   signal?.removeEventListener('abort', onAbort)
   for (const act of undo) act()
-  if (pool.link(node) === undefined) throw noLinkTo(node)
+  if (pool.link(node) === undefined && !signal?.aborted) throw noLinkTo(node)
 }
