@@ -21,6 +21,7 @@ async function runInTurn() {
   // A file's teardowns run when its own tests are done. Tap would keep them to the end, and end as soon as it is idle.
   const teardowns = []
   t.teardown = (act) => void teardowns.push(act)
+  for (const hook of ['beforeEach', 'afterEach']) t[hook] = () => refuse(`\`t.${hook}\` outside a test would reach later files`)
   for (const path of paths) {
     if (path !== current) reportCost()
     current = path
@@ -28,10 +29,17 @@ async function runInTurn() {
     // No file inherits the settings of the file before it. The runner limits each file's time.
     t.jobs = 1
     t.setTimeout(0)
+    const { count } = t
     await import(pathToFileURL(path).href)
     if (!t.idle) await once(t, 'idle')
     while (teardowns.length > 0) await teardowns.pop()()
+    if (t.count === count) refuse('it holds no test, or tap was ended by `t.end()` or `t.plan()` outside a test')
   }
+}
+
+function refuse(why) {
+  console.error(`${current}: ${why}`)
+  process.exit(1)
 }
 
 /** Tap itself names a test only with its first result, which a test that hangs may never have. */

@@ -28,10 +28,11 @@ export function planOf(args, allNames) {
   if (parts.length === 0) return { ...flags, whole: givenOr(['main']), names: namesIn(givenOr(['main'])) }
 
   const names = parts.flatMap((part) => {
-    // A part that has no file in the suites, such as `mutants`, runs from wherever it is.
-    const found = [namesIn(givenOr(tiers)), allNames].map((among) => filesOf(part, among)).find(({ length }) => length > 0)
+    // A file runs from any suite, and so does a part outside the tiers, such as `mutants`.
+    const allowed = values.suite.length === 0 || /\.test\.[jt]s$/.test(part) ? allNames : namesIn(values.suite)
+    const found = [namesIn(givenOr(tiers)), allowed].map((among) => filesOf(part, among)).find(({ length }) => length > 0)
     if (found !== undefined) return found
-    throw new Error(`No test matches "${part}". Name a file below test/, or one of these parts:\n${partsOf(allNames).join(', ')}`)
+    throw new Error(`No test matches "${part}". Name a file below test/, or one of these parts:\n${partsOf(allowed).join(', ')}`)
   })
   return { ...flags, whole: [], names: [...new Set(names)].sort() }
 }

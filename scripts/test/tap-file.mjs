@@ -63,6 +63,12 @@ export async function runTapFiles(name, paths, { limitMs, node = process.execPat
     counts.failed++
     words.push(`not ok: ${place}: ${isEmpty ? 'it holds no test' : `it ended with ${end}`}`)
   }
+  // Without a lab, its first file prints one skip for all.
+  const unreached = results.count === 1 && results.skip === 1 ? [] : paths.slice(paths.indexOf(seen.path ?? paths[0]) + 1)
+  if (unreached.length > 0) {
+    counts.failed = Math.max(1, counts.failed)
+    words.push(`not ok: ${place}: the process ended before these files: ${unreached.join(', ')}`)
+  }
   for (const reason of counts.reasons.filter((each) => !maySkip.test(each))) {
     counts.failed++
     words.push(`not ok: ${name}: a test was skipped that this machine should run: ${reason}`)
@@ -82,6 +88,7 @@ function watchTests(parser, path, counts, words) {
   })
   parser.on('assert', (result) => {
     if (result.skip) counts.reasons.push(result.skip === true ? result.name : result.skip)
+    if (result.todo) counts.reasons.push(`to do: ${result.name}`)
     if (!result.ok && !result.todo && !result.skip && !result.closingTestPoint) {
       words.push(`not ok: ${[...path, result.name].join(' > ')}\n${describe(result.diag)}`)
     }

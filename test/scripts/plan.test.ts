@@ -36,6 +36,7 @@ t.test('suites, parts and paths select their files', async (t) => {
     ['test/sim/mutants.test.ts dist/test/sim/raft.test.js', ['sim/mutants', 'sim/raft']],
   ] as const)
     t.strictSame(planOf(line.split(' '), names).names, expected, line)
+  t.throws(() => planOf(['--suite', 'system', 'blobs'], names), /No test matches/)
   for (const part of ['volums', 'vol', '', '.*', 'test/gone.test.ts'])
     t.throws(() => planOf(['blobs', part], names), /No test matches/, part)
 })

@@ -102,3 +102,18 @@ t.test(
     for (const { cpu } of costs.values()) t.ok(cpu > 0.25)
   },
 )
+
+t.test('no file can silently keep the later files of its process from running', async (t) => {
+  const head = `import t from ${JSON.stringify(import.meta.resolve('tap'))}\n`
+  const passing = `t.test('a', async (t) => t.pass())\n`
+  for (const [first, words] of [
+    [`${passing}t.end()`, /b\.mjs/],
+    [`await ${passing}process.exit(0)`, /before these files: .*b\.mjs/],
+    [`t.plan(0, 'needs a moon')`, /before these files: .*b\.mjs/],
+    ['', /a\.mjs: it holds no test/],
+  ] as const) {
+    const dir = t.testdir({ 'a.mjs': head + first, 'b.mjs': head + passing })
+    const outcome = await runTapFiles('both', [join(dir, 'a.mjs'), join(dir, 'b.mjs')], { limitMs: 200_000 })
+    t.match(outcome, { failed: 1, words }, JSON.stringify(first))
+  }
+})

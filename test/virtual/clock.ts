@@ -13,6 +13,9 @@ interface Timer {
 const timers = new EventQueue<Timer>()
 const wallStartMs = Date.now()
 let fired = 0
+let firedInTests = 0
+/** Far more than the start or the stop of a cluster takes. */
+const firedBetweenTestsMax = 20_000
 
 export const clock: Clock = {
   now: () => timers.now,
@@ -44,15 +47,24 @@ process.removeAllListeners('beforeExit').on('beforeExit', (code) => {
   let timer = timers.next()
   while (timer !== undefined && timer.act === undefined) timer = timers.next()
   fired++
+  if (!t.idle) firedInTests = fired
+  if (fired - firedInTests > firedBetweenTestsMax)
+    giveUp('virtual time goes on without a test; a peer or a client was not stopped')
   if (timer !== undefined) setImmediate(() => timer.act?.())
   else for (const end of enders.splice(0)) end(code)
 })
 
-// A real socket or process keeps the event loop busy for good. Say so, instead of hanging.
+// A real socket, process or interval keeps the event loop busy for good. Say so, instead of hanging.
 let firedBefore = -1
 setInterval(() => {
-  const real = process.getActiveResourcesInfo().filter((kind) => /^(TCP|UDP|Process)/.test(kind))
+  const real = process.getActiveResourcesInfo().filter((kind) => /^(TCP|UDP|Process|Timeout)/.test(kind))
   if (fired === firedBefore && real.length > 0)
-    throw new Error(`virtual time stands still, because of ${real.join(', ')}; a test that needs these belongs in test/cluster`)
+    giveUp(`virtual time stands still, because of ${real.join(', ')}; a test that needs these belongs in test/cluster`)
   firedBefore = fired
 }, 10_000).unref()
+
+/** Tap would catch an error, and the process would go on waiting. */
+function giveUp(why: string): never {
+  console.error(why)
+  process.exit(1)
+}
