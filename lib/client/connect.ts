@@ -59,7 +59,7 @@ export async function connectOver(network: ClientNetwork, url: string, o: Parame
   const linked = new LinkCaller({ clock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
   const caller = new CallQueue(new PutGatherer(linked, clock), clock)
   const self = { node: `client-${makeId(systemRandom)}` }
-  const holder = { caller, clock, random: systemRandom, logger, self: () => self }
+  const holder = { caller, clock, random: systemRandom, logger, self: () => self, task: process.env.SKEIN_TASK }
   const coordinator = new Coordinator(holder)
   const namespaces = new NamespaceApis(holder)
   const stop = (): Promise<void> => {

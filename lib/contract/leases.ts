@@ -251,6 +251,16 @@ export const leaseVerbs = {
     level: 3,
     lane: 'upkeep',
   }),
+  /** Names the task in which the holder works on a queue, so that the leader stops idle workers first. */
+  'leases.setTask': verb({
+    params: v.strictObject({ ...byLease.entries, task: v.pipe(v.string(), v.maxLength(64)) }),
+    result: returns<null>(),
+    effect: 'write',
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 6,
+    lane: 'claims',
+  }),
   'leases.close': verb({
     params: byLease,
     result: returns<null>(),

@@ -11,6 +11,8 @@ export interface HolderWorld {
   readonly logger: Pick<Logger, 'warn'>
   /** A client has no epoch. */
   self(): { readonly node: string; readonly epoch?: number }
+  /** The id of the task that this process is, if any. */
+  readonly task?: string | undefined
   /** True on a manager. */
   mayLead?(): boolean
   /** A second route to the leader, through another manager. */

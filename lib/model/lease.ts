@@ -14,6 +14,8 @@ export interface Lease extends InNamespace {
   readonly ttlMs: number
   /** `Counters.fenceBase` when the lease opened. A lease from before a recovery cannot be renewed. */
   readonly fenceBase: number
+  /** The id of the task in which the process works on a queue. Needs level 6. */
+  readonly task?: string
 }
 
 export const claimKinds = ['lock', 'singleton', 'schedule', 'leader'] as const

@@ -133,6 +133,7 @@ class RunningPeer implements Peer {
       random,
       logger: options.logger,
       self: () => this.#state.known(),
+      task: process.env.SKEIN_TASK,
       mayLead: () => this.#state.usableManager !== undefined,
       detour: () => (this.#state.usableManager === undefined ? undefined : relay),
       isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), this.#state.triage),

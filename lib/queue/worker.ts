@@ -84,6 +84,8 @@ export class Worker {
     const shift = new Shift({ ...world, queue, handler, warn }, lease, concurrency)
     const request = { queue, lease: lease.id, worker: shift.id, concurrency }
     this.#shift = shift
+    // A cluster below level 6 refuses this, and then takes the worker for idle.
+    if (world.task !== undefined) lease.call('leases.setTask', { lease: lease.id, task: world.task }).catch(() => undefined)
     try {
       while (lease.isLive() && !this.#stopping.signal.aborted) {
         // The lease's renewals notice a new leader long before this stream has been silent for its limit.

@@ -53,6 +53,10 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
       const isKeyless = namespace !== defaultNamespace && store.view().keyLifetimes.countOf(lease) === 0
       return { sent, wallMs: clock.wallMs(), ...(isKeyless && { isKeyless }) }
     },
+    'leases.setTask': async ({ lease, task }, context) => {
+      await submit([{ op: 'lease.task', lease, task, ...inNamespace(context.namespace) }], context)
+      return null
+    },
     'leases.close': async ({ lease }, context) => {
       await write({ op: 'lease.end', lease }, context)
       return null

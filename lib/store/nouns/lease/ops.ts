@@ -37,6 +37,12 @@ export const leaseOps = {
     const lease = draft.tables.leases.lease(op.lease)
     if (lease !== undefined && lease.namespace === op.namespace) endLease(draft, lease, op.wallMs)
   }),
+  /** Skips a task of another cluster or namespace. */
+  'lease.task': operationInNamespace({ level: 6, fields: { lease: string, task: string } }, (draft, op) => {
+    const [lease, task] = [leaseOf(draft, op.lease, op.namespace), draft.tables.taskById(op.task)]
+    if (task !== undefined && task.namespace === lease.namespace)
+      draft.write({ kind: 'lease', key: lease.id, record: { ...lease, task: op.task } })
+  }),
   /** With `ifFree`, a claim that would have to wait is refused. */
   'claim.ask': operationInNamespace(
     {
@@ -162,7 +168,7 @@ function refuseWhenFull(
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: `${kind}s`, size: limit + 1, limit })
 }
 
-type Untimed<Op> = Op extends unknown ? Omit<Op, 'wallMs'> : never
+type Untimed<Op> = Op extends { readonly wallMs: number } ? Omit<Op, 'wallMs'> : never
 
 /** An operation on leases, claims or runs, before the leader has added its time. */
 export type LeaseChange = Untimed<OpsOf<typeof leaseOps & typeof runOps>>

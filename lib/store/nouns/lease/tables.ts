@@ -18,6 +18,7 @@ export class LeaseTables {
   readonly #leases = new Map<string, Lease>()
   readonly #leasesByNode = new SortedTable<Lease>()
   readonly #tenantsLeases = new SortedTable<Lease>()
+  readonly #leasesByTask = new SortedTable<Lease>()
   /** The number of leases, by node and epoch. */
   readonly #epochs = new Map<string, Map<number, number>>()
   readonly #counts = { lease: new Tally(), claim: new Tally(), duty: new Tally() }
@@ -54,6 +55,10 @@ export class LeaseTables {
   }
   ofTenant(namespace: string): Iterable<Lease> {
     return this.#tenantsLeases.valuesWithPrefix(keyIn(namespace, ''))
+  }
+  /** The leases that name a task of this service. */
+  ofService(id: string): Iterable<Lease> {
+    return this.#leasesByTask.valuesWithPrefix(`${id}.`)
   }
   claim(key: string): Claim | undefined {
     return this.#claims.get(key)
@@ -133,9 +138,10 @@ export class LeaseTables {
     this.#index(lease, lease)
   }
 
-  #index({ id, node, epoch, namespace }: Lease, entry: Lease | undefined): void {
+  #index({ id, node, epoch, namespace, task }: Lease, entry: Lease | undefined): void {
     this.#leasesByNode.put(`${node}\0${id}`, entry)
     if (namespace !== undefined) this.#tenantsLeases.put(keyIn(namespace, id), entry)
+    if (task !== undefined) this.#leasesByTask.put(`${task}\0${id}`, entry)
     const epochs = this.#epochs.get(node) ?? new Map<number, number>()
     addTo(epochs, epoch, entry === undefined ? -1 : 1)
     if (epochs.size === 0) this.#epochs.delete(node)
