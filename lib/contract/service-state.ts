@@ -48,7 +48,9 @@ export interface Service extends Meta {
     /** The name of a service whose manual canary must be promoted first. */
     readonly canaryOf?: string
   }
-  /** Why the current version has no tasks, why a task is not ready, or why the job failed. */
+  /** Set while the current version runs behind a route, and has accepted no connection yet. `failed`: its deadline is over. */
+  readonly portCheck?: { readonly state: 'waiting' | 'failed'; readonly task?: string }
+  /** Why the current version has no tasks or accepts no connection, why a task is not ready, or why the job failed. */
   readonly why?: string
 }
 

@@ -38,6 +38,7 @@ import { KeyExpiry } from './keepers/key-expiry.js'
 import { KeyringKeeper } from './keepers/keyring-keeper.js'
 import { type Keeper, Leadership } from './keepers/leadership.js'
 import { LevelKeeper } from './keepers/level-keeper.js'
+import { PortWatch } from './keepers/port-watch.js'
 import { RootKeeper } from './keepers/root-keeper.js'
 import { ShortageKeeper } from './keepers/shortage-keeper.js'
 import { TransferKeeper } from './keepers/transfer-keeper.js'
@@ -524,6 +525,7 @@ export class Manager {
       { name: 'reconciler', start: () => this.#startReconciler(reconciler), stop: () => reconciler.stop() },
       roles,
       canaries,
+      new PortWatch({ store: this.store, clock, logger, proxies: this.#proxies }),
       new Autoscaler({ store: this.store, clock, logger, proxies: this.#proxies, usage: this.usage }),
       new KeyExpiry({ store: this.store, clock, logger }),
       new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),

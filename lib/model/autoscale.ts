@@ -70,6 +70,12 @@ export interface Autoscaled {
   readonly obstacle?: ScalingObstacle
 }
 
+export interface ParkedSlot {
+  readonly slot: number
+  /** Where the slot last ran. A name outlives a restore of the cluster, and an id does not. */
+  readonly nodeName: string
+}
+
 interface Bounded {
   readonly autoscale?: Autoscale
   readonly availability?: { readonly minRunning: number }

@@ -80,31 +80,3 @@ export interface CanaryReport extends VersionCounts {
   /** Tells these counts from those of an earlier proxy on the same node. */
   readonly counter: string
 }
-
-/** With fewer requests, two unlucky answers would condemn a version. With more, a bad version fails more clients. */
-export const verdictRequestsLeast = 50
-
-/** Why the canary has failed. Undefined if it has not, or if the requests are too few to tell. */
-export function trafficFault({ canary, old }: VersionCounts, maxErrorRate: number): string | undefined {
-  if (canary.requests < verdictRequestsLeast || rateOf(canary) <= Math.max(maxErrorRate, rateOf(old))) return undefined
-  return `the canary failed ${countText(canary)}, above maxErrorRate ${percentText(maxErrorRate)}; the old version failed ${countText(old)}`
-}
-
-/** What the requests say of a canary that has not failed. */
-export function trafficText({ canary, old }: VersionCounts): string {
-  if (canary.requests < verdictRequestsLeast)
-    return `too few requests for a verdict: the canary got ${canary.requests} of the ${verdictRequestsLeast} needed, and failed ${canary.errors}`
-  return `the canary failed ${countText(canary)}; the old version failed ${countText(old)}`
-}
-
-function rateOf({ requests, errors }: RequestCount): number {
-  return requests === 0 ? 0 : errors / requests
-}
-
-function countText(count: RequestCount): string {
-  return `${count.errors} of ${count.requests} requests (${percentText(rateOf(count))})`
-}
-
-function percentText(rate: number): string {
-  return `${Number((rate * 100).toFixed(2))}%`
-}

@@ -83,6 +83,30 @@ export function isProven({
   return (hasEnded(rollout) && rollout?.done !== 0) || provenVersion >= (rollout?.specVersion ?? 1)
 }
 
+/** True if the rollout returns to a version that has run healthy before, and so needs no new proof. */
+export function restoresGood({
+  rollout,
+  kept = [],
+}: {
+  readonly rollout?: Rollout
+  readonly kept?: readonly KeptVersion[]
+}): boolean {
+  return kept.some(({ specVersion, verdict }) => specVersion === rollout?.rollback?.to && verdict === 'good')
+}
+
+export const portStates = ['accepted', 'waiting', 'failed'] as const
+
+/** What the leader found when it connected to the routed ports of a version. Needs level 6. */
+export interface PortCheck {
+  readonly specVersion: number
+  /** `failed`: a port still refused after `progressDeadlineMs`. */
+  readonly state: (typeof portStates)[number]
+  /** The id of the probed task. */
+  readonly task: string
+  readonly why: string
+  readonly atMs: number
+}
+
 /** The number of earlier versions that a service keeps. Its last good version stays in any case. */
 export const keptVersionsMax = 5
 
@@ -99,6 +123,11 @@ export interface KeptVersion {
 /** @param kept Oldest first. */
 export function lastGood(kept: readonly KeptVersion[] = []): KeptVersion | undefined {
   return kept.findLast(({ verdict }) => verdict === 'good')
+}
+
+/** Takes the spec version of a task. It may be older than all kept versions, because tasks that match a new version stay. */
+export function wasGood(kept: readonly KeptVersion[] | undefined, specVersion: number): boolean {
+  return kept?.find((version) => version.specVersion >= specVersion)?.verdict === 'good'
 }
 
 export const defaultDrainTimeoutMs = 60_000

@@ -1,7 +1,7 @@
 /** The desired state of a service: its spec and its record. `resolveServiceSpec` fills in the defaults. */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { Autoscale, Autoscaled } from './autoscale.js'
+import type { Autoscale, Autoscaled, ParkedSlot } from './autoscale.js'
 import type { ContainerSettings } from './container.js'
 import type { GenericNeeds } from './generic.js'
 import type { HealthCheck, ReadyCheck } from './health.js'
@@ -16,7 +16,7 @@ import type { Dependency, PreDeploy } from './order.js'
 import type { FileAccess, PayloadRef } from './payload.js'
 import type { Port, ResolvedPort, TaskPort } from './port.js'
 import type { RebalanceRecord } from './rebalance.js'
-import type { KeptVersion, Rollout } from './rollout.js'
+import type { KeptVersion, PortCheck, Rollout } from './rollout.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './rollout-policy.js'
 import type { Shortage } from './shortage.js'
 import type { SettingGroup } from './tenant.js'
@@ -275,6 +275,9 @@ export interface Service extends InNamespace {
   readonly shortage?: Shortage
   /** Set while the spec has `autoscale`. */
   readonly autoscaled?: Autoscaled
+  /** The slots with data that the autoscaler has removed, in the order in which they return. Needs level 6. */
+  readonly parked?: readonly ParkedSlot[]
+  readonly portCheck?: PortCheck
 }
 
 /** What `services.ensure` remembers. See `model/ensure`. */

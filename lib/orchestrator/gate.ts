@@ -6,7 +6,7 @@
 import { openCanaryOf } from '../model/canary.js'
 import { isFailing, isUnready, reportedDeadlineMs } from '../model/health.js'
 import { type Dependency, resolveDependency } from '../model/order.js'
-import { isUnderWay } from '../model/rollout.js'
+import { hasEnded, isProven, isUnderWay } from '../model/rollout.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
 import { waitsForData } from '../model/volume.js'
@@ -44,6 +44,8 @@ export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, 
 }
 
 function hasPassed(view: View, service: Service, spec: ResolvedServiceSpec): boolean {
+  // A sleeping service has no task that would show it.
+  if (service.spec.autoscale?.min === 0 && isProven(service)) return true
   const isCurrent = (specVersion: number): boolean => isSameProgram(view, service, spec, specVersion)
   const { cohorts, newByVersion, eventful } = view.census(service.id)
   if ([...cohorts.keys(), ...newByVersion.keys()].some(isCurrent)) return true
@@ -56,6 +58,9 @@ function hasPassed(view: View, service: Service, spec: ResolvedServiceSpec): boo
 function dependencyGate(view: View, waiting: Service, { service: name, condition }: Required<Dependency>, seen: Seen): Gate {
   const other = view.serviceByName(name, waiting.namespace)
   if (other === undefined) return { state: 'wait', reason: `waits for ${name}, which does not exist`, isStuck: true }
+  // A proven version has worked with the tasks that run, and does not need their update.
+  const isUpdated = other.rollout !== undefined && !hasEnded(other.rollout)
+  if (isUpdated && isProven(waiting) && view.runningOfService(other.id).size > 0) return open
   const run = runOf(view, other)
   if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}`, isStuck: true }
   const [task] = run.failed

@@ -1,6 +1,8 @@
 /** Decides which slots a service has: one per replica, or one per suitable node. Pure. */
+
 import { levelOf } from '../model/level.js'
 import type { Task } from '../model/task.js'
+import { parkedBeside } from './autoscale/parking.js'
 import { globalPlaces } from './global.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
 import { type Course, placeOf } from './rollout/course.js'
@@ -46,13 +48,7 @@ export function* wholeLayoutOf(course: Course): Generator<PlanStep, Layout> {
   if (spec.mode.isGlobal) return { ...globalPlaces(view, spec, all), resting: noneResting }
   const taken = all.filter(({ occupancy }) => occupancy.state !== 'vacant')
   yield nothing
-  const { places: kept, undecidedUntilMs } = yield* keptOf(
-    taken,
-    spec.mode.replicas,
-    service.updatedAtMs,
-    nowMs,
-    spec.placement.strategy,
-  )
+  const { places: kept, undecidedUntilMs } = yield* keptOf(course, taken)
   yield nothing
   const surplus: Task[] = []
   if (kept.length < taken.length) {
@@ -62,20 +58,22 @@ export function* wholeLayoutOf(course: Course): Generator<PlanStep, Layout> {
     })
   }
   const places: Place[] = []
-  yield* inSteps(withNewPlaces(kept, all, spec.mode.replicas), (place) => places.push(place))
+  yield* inSteps(withNewPlaces(course, kept, all), (place) => places.push(place))
   return { places, resting: noneResting, surplus, undecidedUntilMs }
 }
 
-/** Yields the kept slots, plus the lowest free slots needed to reach `replicas`, by number. `all` must be sorted by number. */
-function* withNewPlaces(places: readonly Place[], all: readonly Place[], replicas: number): Generator<Place> {
-  if (places.length >= replicas) return yield* places
+/** Yields the kept slots and as many free slots as are missing, by number: parked slots, and then the lowest. `all` is sorted. */
+function* withNewPlaces({ service, spec }: Course, places: readonly Place[], all: readonly Place[]): Generator<Place> {
+  if (places.length >= spec.mode.replicas) return yield* places
   // There are too few slots, so every occupied slot is kept.
-  let missing = replicas - places.length
+  const returning = new Set(parkedBeside(service, places).slice(0, spec.mode.replicas - places.length))
+  let missing = spec.mode.replicas - places.length - returning.size
   let at = 0
-  for (let number = 1; missing > 0 || at < all.length; number++) {
+  for (let number = 1; missing > 0 || returning.size > 0 || at < all.length; number++) {
     const known = all[at]?.slot.number === number ? all[at++] : undefined
     const isTaken = known !== undefined && known.occupancy.state !== 'vacant'
     if (isTaken) yield known
-    else if (missing-- > 0) yield known ?? { slot: { number, tasks: [] }, occupancy: { state: 'vacant' } }
+    else if (returning.delete(number) || missing-- > 0)
+      yield known ?? { slot: { number, tasks: [] }, occupancy: { state: 'vacant' } }
   }
 }

@@ -3,12 +3,15 @@
  * they all act on the same slots.
  * Source: SwarmKit's replicated orchestrator.
  */
+
 import { openCanaryOf } from '../model/canary.js'
 import { levelOf } from '../model/level.js'
 import { isUnderWay } from '../model/rollout.js'
 import type { Service } from '../model/service.js'
 import type { Task } from '../model/task.js'
+import { portWaitOf } from '../store/nouns/service/port-wait.js'
 import type { View } from '../store/view.js'
+import { parkingOps } from './autoscale/parking.js'
 import { noSilence, type Silence } from './fencing.js'
 import { SlotFiller } from './fill.js'
 import { gateOf } from './gate.js'
@@ -20,10 +23,10 @@ import { canaryVerdict, type Traffic, type TrafficOf } from './rollout/canary-ve
 import type { Course } from './rollout/course.js'
 import { planDrains, strandedOps } from './rollout/drain.js'
 import { type Moves, nextMoves, noMoves } from './rollout/exchange.js'
-import { policyOf } from './rollout/policy.js'
 import { planProof } from './rollout/proof.js'
 import { Tally } from './rollout/tally.js'
 import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
+import { Standings } from './stops/standing.js'
 import { Freshness, nextReplacements } from './update.js'
 
 /** Plans each service in turn, then ends overdue drains and removes the tasks of services that are gone. */
@@ -61,6 +64,7 @@ export function* planService(
   if (spec === undefined) return
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
   const gate = gateOf(view, service, spec)
+  const standings = new Standings(view, service, nowMs)
   const course: Course = {
     view,
     service,
@@ -68,7 +72,9 @@ export function* planService(
     nowMs,
     gate,
     canary: openCanaryOf(service),
-    policy: policyOf(service, spec),
+    port: portWaitOf(view, service),
+    policy: standings.policy,
+    standings,
     freshness: new Freshness(view, service, spec),
   }
   const layout = yield* readLayout(course)
@@ -88,6 +94,7 @@ export function* planService(
     ops: [
       ...verdict.ops,
       ...gateOps,
+      ...parkingOps(course, layout.surplus),
       ...strandedOps(view, moves.stranded),
       ...filler.changes.ops(service.id, service.specVersion),
     ],

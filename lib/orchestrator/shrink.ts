@@ -2,9 +2,10 @@
  * Chooses the slots to keep in a scale-down. Pure.
  * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
  */
-import type { Placement } from '../model/service.js'
+
 import { endedWithNode, settledMs, type Task, wasDisplaced } from '../model/task.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
+import type { Course } from './rollout/course.js'
 import type { Slot } from './slots.js'
 import type { Place } from './update.js'
 
@@ -22,27 +23,21 @@ export interface Kept {
 }
 
 /**
- * Returns the slots to keep, sorted by number. Failing slots are removed first, then slots without a node, then slots on the most
- * crowded nodes. Within a node, slots that are not running go first, then the highest numbers.
+ * Returns the slots to keep, sorted by number. The slots that are missed least go first, and among equals those on the most crowded
+ * nodes, with the highest numbers. With `binpack`, the nodes with the fewest slots are emptied first.
  * @param taken The occupied slots, sorted by number.
- * @param changedAtMs When the service was last changed.
- * @param strategy With `binpack`, the nodes with the fewest slots are emptied first.
  */
-export function* keptOf(
-  taken: readonly Place[],
-  replicas: number,
-  changedAtMs: number,
-  nowMs: number,
-  strategy?: Placement['strategy'],
-): Generator<PlanStep, Kept> {
+export function* keptOf(course: Course, taken: readonly Place[]): Generator<PlanStep, Kept> {
+  const { service, spec, nowMs } = course
+  const { replicas } = spec.mode
   if (taken.length <= replicas) return { places: taken, undecidedUntilMs: undefined }
   if (replicas === 0) return { places: [], undecidedUntilMs: undefined }
-  const { ranked, placedCount } = yield* inOrderOfKeeping(taken, nowMs, strategy)
+  const { ranked, placedCount } = yield* inOrderOfKeeping(course, taken)
   const kept = ranked.slice(0, replicas)
   // A slot that would go could take the place of a kept slot that turns out to fail.
   if (placedCount > replicas) {
     const provenAtMs = kept.reduce((latest, place) => Math.max(latest, provenAt(place, nowMs)), nowMs)
-    const undecidedUntilMs = Math.min(provenAtMs, changedAtMs + provenMs)
+    const undecidedUntilMs = Math.min(provenAtMs, service.updatedAtMs + provenMs)
     if (undecidedUntilMs > nowMs) return { places: taken, undecidedUntilMs }
   }
   yield nothing
@@ -50,47 +45,46 @@ export function* keptOf(
   return { places: taken.filter((place) => stays.has(place)), undecidedUntilMs: undefined }
 }
 
-/** Runs in linear time and in steps, because a service may have 100,000 slots. The first `placedCount` have a node and do not fail. */
+/** Runs in linear time and in steps, because a service may have 100,000 slots. `placedCount` slots have a node and do not fail. */
 function* inOrderOfKeeping(
+  course: Course,
   places: readonly Place[],
-  nowMs: number,
-  strategy: Placement['strategy'],
 ): Generator<PlanStep, { ranked: Place[]; placedCount: number }> {
-  const counts = new Map<string, number>()
-  /** Round 0 holds the first slot of each node, round 1 the second, and so on. */
-  const rounds: Place[][] = []
-  const homeless: Place[] = []
-  const failing: Place[] = []
-  const rank = (place: Place): void => {
-    const node = onNode(place)
-    if (isFailing(place, nowMs)) failing.push(place)
-    else if (node === undefined) homeless.push(place)
-    else {
-      const nth = counts.get(node) ?? 0
-      counts.set(node, nth + 1)
-      const round = rounds[nth] ?? []
-      round.push(place)
-      rounds[nth] = round
-    }
+  const byWorth = new Map<number, Place[]>()
+  let placedCount = 0
+  yield* inSteps(places, (place) => {
+    const worth = worthOfSlot(course, place)
+    if (byWorth.get(worth)?.push(place) === undefined) byWorth.set(worth, [place])
+    if (onNode(place) !== undefined && !isFailing(place, course.nowMs)) placedCount++
+  })
+  const counts = new Map<string | undefined, number>()
+  const tiers: Place[][] = []
+  for (const [, equals] of [...byWorth].sort(([a], [b]) => b - a)) {
+    /** Round 0 holds the first slot of each node, round 1 the second, and so on. */
+    const rounds: Place[][] = []
+    yield* inSteps(equals, (place) => {
+      const nth = counts.get(onNode(place)) ?? 0
+      counts.set(onNode(place), nth + 1)
+      if (rounds[nth]?.push(place) === undefined) rounds[nth] = [place]
+    })
+    tiers.push(rounds.flat())
   }
-  yield* inSteps(places, (place) => runs(place) && rank(place))
-  yield* inSteps(places, (place) => runs(place) || rank(place))
-  const placed: Place[] = []
-  yield* inSteps(rounds, (round) => placed.push(...round))
-  if (strategy === 'binpack') {
+  if (course.spec.placement.strategy === 'binpack') {
     const ranks = new Map([...counts].sort(([, a], [, b]) => b - a).map(([node], at) => [node, at]))
-    const rankOf = (place: Place): number => ranks.get(onNode(place) ?? '') ?? 0
-    placed.sort((a, b) => rankOf(a) - rankOf(b))
+    const rankOf = (place: Place): number => ranks.get(onNode(place)) ?? 0
+    for (const tier of tiers) tier.sort((a, b) => rankOf(a) - rankOf(b))
   }
-  return { ranked: placed.concat(homeless, failing), placedCount: placed.length }
+  return { ranked: tiers.flat(), placedCount }
+}
+
+/** The worth of the slot's best task. Among equals, a slot that has failed lately is worth least, and then one without a node. */
+function worthOfSlot({ standings, nowMs }: Course, place: Place): number {
+  const best = place.slot.tasks.reduce((most, task) => Math.max(most, standings.worthOf(task)), 0)
+  return 3 * best + (isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
 }
 
 function onNode({ occupancy }: Place): string | undefined {
   return occupancy.state === 'filled' ? occupancy.task.node : undefined
-}
-
-function runs({ occupancy }: Place): boolean {
-  return occupancy.state === 'filled' && occupancy.task.observed === 'running'
 }
 
 /** True if the slot's last attempt failed and its current task, if any, has not yet run for `settledMs`. */

@@ -26,6 +26,8 @@ export interface MoveOptions {
   readonly most: number
   /** Ids of nodes that get no task. */
   readonly closed?: ReadonlySet<string>
+  /** Of a node's tasks, those with the least worth move first. */
+  readonly worthOf?: (task: Task) => number
 }
 
 /** Serves the services of one pass. */
@@ -40,7 +42,8 @@ export class Mover {
   }
 
   /** `count` includes the moves that are not listed. The most crowded nodes give first, and the emptiest take first. */
-  movesFor(service: Service, spec: ResolvedServiceSpec, { most, closed }: MoveOptions): { count: number; moves: Move[] } {
+  movesFor(service: Service, spec: ResolvedServiceSpec, options: MoveOptions): { count: number; moves: Move[] } {
+    const { most, closed, worthOf = () => 0 } = options
     const view = this.#view
     const { id, specVersion } = service
     const census = view.census(id)
@@ -70,7 +73,7 @@ export class Mover {
     const leaving = new Map<number, Task[]>()
     const moves = takers.slice(0, most).map((to, at): Move => {
       const from = givers[at]!
-      const left = leaving.get(from) ?? this.#steadyOn(id, table.nodes[from]!.id)
+      const left = leaving.get(from) ?? this.#steadyOn(id, table.nodes[from]!.id).sort((a, b) => worthOf(b) - worthOf(a))
       leaving.set(from, left)
       table.give(to, spec, 1)
       return { task: left.pop() as Task, node: table.nodes[to]!.id }

@@ -35,17 +35,19 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
     !isTerminal(giver.observed) &&
     table.status[row] === status.open &&
     hasRoomInPlaceOf(view, service, group.spec, giver, () => true)
+  const parkedOn = new Map(service.parked?.map(({ slot, nodeName }) => [slot, view.nodeByName(nodeName)?.id]))
   for (const handle of group.tasks) {
     const task = view.task(handle)
     const giver = task && volumeGiverOf(view, task)
-    const row = table.row(giver?.node ?? '')
-    if (giver?.node === undefined || row === undefined || !isLightPenalty(table.penalty[row]!)) others.push(handle)
+    const node = giver?.node ?? parkedOn.get(task?.slot ?? 0)
+    const row = table.row(node ?? '')
+    if (node === undefined || row === undefined || !isLightPenalty(table.penalty[row]!)) others.push(handle)
     else if (table.room[row]! > 0) {
       table.room[row]! -= 1
       table.give(row, group.spec, 1)
       tasks.push(handle)
-      nodes.push(giver.node)
-    } else if (!freesRoom(giver, row)) others.push(handle)
+      nodes.push(node)
+    } else if (giver === undefined || !freesRoom(giver, row)) others.push(handle)
   }
   const rest = placeBesideFollowers(table, { ...group, tasks: others }, view, nowMs)
   return { tasks: [...tasks, ...rest.tasks], nodes: [...nodes, ...rest.nodes], others: rest.others }

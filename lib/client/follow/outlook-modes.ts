@@ -27,12 +27,14 @@ export function outlookInMode(
 }
 
 /** True while work is under way that may rightly take long: a job, a dependency, a pre-deploy task or a slow first start. */
-export function isAtWork({ job, gate, specVersion, spec }: Service, tasks: readonly Task[]): boolean {
+export function isAtWork({ job, gate, portCheck, specVersion, spec }: Service, tasks: readonly Task[]): boolean {
   if (gate !== undefined) return gate.state === 'waiting'
   // No node ends a task that never gets ready.
   const own = tasks.filter((task) => task.specVersion === specVersion && !task.away && !isUnready({ message: task.why }))
   const states = new Set(own.map(({ observed }) => observed))
   if (job !== undefined) return states.has('running') || states.has('starting')
+  // The leader ends the wait for a port, unless the task keeps restarting.
+  if (portCheck !== undefined && states.has('running')) return !states.has('failed') && !states.has('complete')
   // The task's node ends a start that never becomes healthy.
   return states.has('starting') && !states.has('failed') && (spec.task.health ?? spec.task.image) !== undefined
 }

@@ -41,6 +41,7 @@ export async function failureOf(
   if (unpromoted !== undefined) return unpromoted
   if (service.gate?.state === 'failed' && !isUnderWay(service.rollout) && !service.spec.mode?.schedule)
     return await closedGateError(caller, service)
+  if (service.portCheck?.state === 'failed' && !isUnderWay(service.rollout)) return await deafPortError(caller, service, tasks)
   const run = service.job?.state === 'failed' && !service.spec.mode?.schedule ? service.job.runs?.[0] : undefined
   if (run?.state === 'timed-out') return await failedRunError(caller, service, tasks, run)
   if (exhausted === undefined || isUnderWay(service.rollout)) return undefined
@@ -120,6 +121,17 @@ async function closedGateError(caller: ControlCaller, { name, gate, why: reason 
     reason,
     lines,
   })
+}
+
+/** The error for a first version that accepts no connection. Its tasks keep running. */
+async function deafPortError(
+  caller: ControlCaller,
+  { name, portCheck, why }: Service,
+  tasks: readonly Task[],
+): Promise<SkeinError> {
+  const task = tasks.find(({ id }) => id === portCheck?.task)
+  const tail = task === undefined ? '' : linesText(task.id, await lastLines(caller, task.id))
+  return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `${name} does not serve its route: ${why}${tail}`, { task })
 }
 
 /** Never rejects. */

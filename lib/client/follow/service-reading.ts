@@ -36,7 +36,7 @@ export async function judgeService(caller: ControlCaller, reading: ServiceReadin
   // Without a change of its own, `converge` waits until a lost slot runs again.
   const followsChange = (awaited !== undefined || hasSeenRollout) && !isUnderWay(service.rollout) && service.job === undefined
   const inMode = outlookInMode(service, tasks, followsChange ? outlookWithoutHomeless : outlookOfService)
-  const outlook = outlookInRollout(service, inMode, monitorMs)
+  const outlook = outlookInRollout(service, service.portCheck ? { ...inMode, isReached: false } : inMode, monitorMs)
   const failure = await failureOf(caller, service, tasks, { awaited, exhausted: outlook.exhausted })
   return { outlook, failure: failure ?? (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, tasks)) }
 }

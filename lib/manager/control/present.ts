@@ -20,6 +20,7 @@ import type { RebalanceRecord } from '../../model/rebalance.js'
 import type { Service as ServiceRecord } from '../../model/service.js'
 import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../model/task.js'
 import { delayText, heldUpdate, isAway, isNodeAway, isSuspended, unreadyTasksOf } from '../../orchestrator/index.js'
+import { portWaitOf } from '../../store/nouns/service/port-wait.js'
 import type { View } from '../../store/view.js'
 import { presentMode } from './present-mode.js'
 import { presentRollout } from './present-rollout.js'
@@ -56,6 +57,7 @@ export function presentService(view: View, service: ServiceRecord, isSilent?: Li
     ...(ports && { ports }),
     ...(service.previous && { previous: service.previous }),
     specVersion: service.specVersion,
+    ...(running > 0 && presentPortCheck(view, service)),
     ...(service.spec.task.ready && presentReadiness(view, service, running)),
     ...presentMode(view, service),
     ...(service.rebalance && presentRebalance(service.rebalance)),
@@ -64,6 +66,13 @@ export function presentService(view: View, service: ServiceRecord, isSilent?: Li
     ...(service.rollout && presentRollout(view, service, service.rollout)),
     running,
   }
+}
+
+function presentPortCheck(view: View, service: ServiceRecord): Pick<Service, 'portCheck' | 'why'> {
+  const port = portWaitOf(view, service)
+  if (port === undefined) return {}
+  const { hasFailed, task, why } = port
+  return { portCheck: { state: hasFailed ? 'failed' : 'waiting', ...(task && { task }) }, ...(why && { why }) }
 }
 
 function presentScaling({ replicas, atMs, reason, obstacle }: Autoscaled): Pick<Service, 'asleep' | 'scaling'> {

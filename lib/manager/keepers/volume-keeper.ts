@@ -21,7 +21,9 @@ const removeWithinMs = 60_000
 export function hasLostItsSlot(view: View, { service: id, slot }: SlotVolume): boolean {
   const service = view.service(id)
   const mode = service && view.spec(id, service.specVersion)?.mode
-  if (mode === undefined) return true
+  if (service === undefined || mode === undefined) return true
+  // Below level 6 no slot is parked, so the autoscaler's service keeps all its data.
+  if (service.autoscaled !== undefined || service.parked?.some((each) => each.slot === slot)) return false
   if (mode.isGlobal || [...view.tasksOfSlot(id, slot)].some(({ desired }) => desired !== 'remove')) return false
   if (slot > mode.replicas) return true
   const kept = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')

@@ -23,7 +23,7 @@ export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): 
     // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the gate of its service.
     if (isOneOff(service.spec)) continue
     const shown = presentService(facts.view, service)
-    const rollout = ofRollout(facts, service, shown)
+    const rollout = ofRollout(facts, service, shown) ?? ofPort(service, shown)
     const mayHaveTasks = shown.job === undefined ? shown.desired > 0 : shown.job.state === 'running'
     const tasks = mayHaveTasks ? ofTasks(facts, service, shown, nodes, slotsMax) : undefined
     const isFromRollout = rollout !== undefined && shown.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
@@ -86,6 +86,19 @@ function ofRollout(
   if (stuckSinceMs === undefined || nowMs - stuckSinceMs < stuckMs || shown.endedAt !== undefined) return undefined
   const remedy = `see skein rollout status ${name}; skein rollout abort ${name} returns to the last good version`
   return { ...failed, sinceMs: stuckSinceMs, title: `The rollout of ${subject} is stuck`, remedy }
+}
+
+/** A first version has no rollout that would fail. */
+function ofPort(service: Service, { name, portCheck, why = '' }: Shown): Found | undefined {
+  if (portCheck?.state !== 'failed') return undefined
+  return {
+    ...about(service, 'rollout'),
+    severity: 'critical',
+    title: `${qualifiedName(service, name)} does not serve its route`,
+    detail: why,
+    remedy: `read the output with skein service logs ${name}; mend the program or the route's port, and deploy again`,
+    sinceMs: service.portCheck?.atMs,
+  }
 }
 
 /** A failure stays until a later run succeeds. */

@@ -5,7 +5,7 @@ import { withServiceFacts } from '../../model/task-templates.js'
 import { isWithin, type Spare, type TransferPart, type TransferPlan } from '../../model/transfer.js'
 import { dataWords, isPath, shellName, sourceOf } from '../../model/volume.js'
 import { refOf } from '../../orchestrator/volumes/plan-copies.js'
-import { absenceOf, budgetObstacleOf, followersOf, targetsFor, unsuitabilityOf } from '../../orchestrator/volumes/targets.js'
+import { absenceOf, followersOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../orchestrator/volumes/targets.js'
 import { refuseBusy } from '../../store/nouns/transfer/ends.js'
 import { checkPlan, taken } from '../../store/nouns/transfer/ops.js'
 import { closureOf, groupOf, nodeOfSpare, occupantOf, sourcesWithData } from '../../store/nouns/transfer/queries.js'
@@ -72,7 +72,7 @@ export async function movePlan(
   const [name = ''] = names
   const from = senderOf(view, name)
   refuseBusy(view, names)
-  const obstacle = (await faultOfData(world, names, from.id, true)) ?? budgetObstacleOf(view, names)
+  const obstacle = (await faultOfData(world, names, from.id, true)) ?? stopObstacleOf(view, names, world.store.time.now())
   if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot be moved: ${obstacle}`)
   const volumes = await world.engines.ask(from.id, 'listVolumes', {}, 2 * lookUpMs)
   const parts = sourcesWithData(view, names).map((source) => {

@@ -18,6 +18,8 @@ export interface Scalable {
   readonly hasYoungTask: boolean
   /** The fewest replicas while the service is awake. */
   readonly least: number
+  /** How many of the present replicas may not go now. It reads every task, so it is called only to shrink. */
+  needed?(): number
   /** A version has yet to prove itself, which needs a replica. */
   readonly isOnTrial: boolean
   /** Why a node could not wake the service. */
@@ -80,7 +82,8 @@ export function decideCount(service: Scalable, load: Load, was: History | undefi
   const peaks = [...before.peaks.filter((peak) => peak.replicas > latest.replicas && nowMs - peak.atMs < downAfterMs), latest]
   const peak = peaks[0] as Peak
   const wanted = latest.replicas > replicas ? latest.replicas : Math.min(replicas, peak.replicas)
-  const bounded = Math.min(autoscale.max, Math.max(least, wanted))
+  const needed = Math.max(least, wanted) < replicas ? Math.min(replicas, service.needed?.() ?? 0) : 0
+  const bounded = Math.min(autoscale.max, Math.max(least, wanted, needed))
   const { most, quota } = withinQuota(service, bounded)
   const found = quota ?? obstacleOf(service, missing, latest.replicas)
   const text = found?.text

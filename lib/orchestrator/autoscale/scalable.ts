@@ -1,4 +1,5 @@
 /** Reads a service with `autoscale` from the tables, and builds the operations that change its count. Pure. */
+
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { leastAwake, type ScalingObstacle } from '../../model/autoscale.js'
 import { keyIn } from '../../model/lease.js'
@@ -12,7 +13,9 @@ import { backlogOf } from '../../store/nouns/queue/queries.js'
 import { withReplicas } from '../../store/nouns/service/autoscale.js'
 import type { View } from '../../store/view.js'
 import { policyOf } from '../rollout/policy.js'
-import { isNodeAway } from '../task-facts.js'
+import { judgeStops } from '../stops/judge.js'
+import { Standings } from '../stops/standing.js'
+import { isNodeAway, isServing } from '../task-facts.js'
 import type { Scalable } from './decide.js'
 import type { Backlog } from './recommend.js'
 
@@ -46,6 +49,12 @@ export function scalableOf(view: View, service: Service, nowMs: number, whySleep
       unsteady.size > 0 ||
       [...cohorts.values()].some(({ steadySince }) => [...steadySince.keys()].some((sinceMs) => nowMs - sinceMs < youngMs)),
     least: Math.max(leastAwake(spec), spare),
+    needed() {
+      const bySlot = new Map([...view.tasksOfService(id)].filter(isServing).map((task) => [task.slot, task]))
+      const { spared } = judgeStops(new Standings(view, service, nowMs), [...bySlot.values()], 'remove')
+      // A stop-first trial needs a slot of its own, or it would take the place of the last good task.
+      return spared.length + Number(isRolling && order === 'stop-first')
+    },
     isOnTrial: isRolling || !isProven(service),
     whySleepless,
     overQuota(replicas) {

@@ -2,6 +2,7 @@
  * Moves running tasks in waves until their service is even. Each wave is planned anew from the tables, so a new leader simply goes
  * on. The first failed move ends the rebalance, and its task stays where it is. Pure.
  */
+
 import { SkeinError } from '../../base/errors.js'
 import { type RebalancePlan, type RebalanceRecord, underWay } from '../../model/rebalance.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
@@ -9,6 +10,7 @@ import { Mover } from '../../scheduler/index.js'
 import type { Op } from '../../store/command.js'
 import type { View } from '../../store/view.js'
 import { earlier, nothing, type PlanStep } from '../plan.js'
+import { Standings } from '../stops/standing.js'
 import { obstacleOf, paceOf } from './obstacles.js'
 import { settleMs, unsettledNodes } from './settling.js'
 import { waveOf } from './wave.js'
@@ -79,7 +81,8 @@ function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record
     return nowMs < untilMs ? { ops: [], wakeAtMs: untilMs } : end(obstacle.why)
   }
   const closed = new Set(record.isAutomatic ? pass.unsettled().keys() : [])
-  const { moves } = mover.movesFor(service, spec, { most: width, closed })
+  const { worthOf } = new Standings(view, service, nowMs)
+  const { moves } = mover.movesFor(service, spec, { most: width, closed, worthOf })
   return moves.length === 0 ? end() : step(moves.map(({ task, node }) => ({ task: task.handle, node })))
 }
 
@@ -90,7 +93,8 @@ export function rebalancePlanOf(view: View, service: Service, nowMs: number): Re
   const { order } = paceOf(view, service, spec).policy
   const why = service.rebalance?.state === 'moving' ? underWay : obstacleOf(view, service, spec)?.why
   if (why !== undefined) return { name, count: 0, moves: [], order, why }
-  const { count, moves } = new Mover(view, nowMs).movesFor(service, spec, { most: listedMax })
+  const { worthOf } = new Standings(view, service, nowMs)
+  const { count, moves } = new Mover(view, nowMs).movesFor(service, spec, { most: listedMax, worthOf })
   const nameOf = (node = ''): string => view.node(node)?.name ?? node
   const listed = moves.map(({ task, node }) => ({ task: `${name}.${task.slot}`, from: nameOf(task.node), to: nameOf(node) }))
   return { name, count, moves: listed, order }

@@ -43,9 +43,12 @@ export function* canariesOf(
     const able = ableTasks(view, ownOf(place)).filter(canStay)
     return able.find(isServing) ?? able.at(-1) ?? ownOf(place).find((task) => canStay(task) && isAwaited(task))
   }
-  // With stop-first only a running task is replaced.
-  const rankOf = (place: Place): number =>
-    ownOf(place).some(isMeantToRun) ? 0 : isBeside || place.slot.tasks.some(isServing) ? 1 : 2
+  // With stop-first only a running task is replaced: the one that is missed least.
+  const rankOf = (place: Place): number => {
+    if (ownOf(place).some(isMeantToRun)) return -1
+    const task = place.slot.tasks.find(isServing)
+    return isBeside ? 0 : task === undefined ? Number.MAX_SAFE_INTEGER : course.standings.worthOf(task)
+  }
   const chosen = places.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(course, canary, places.length))
   const slots = chosen.map((place) => ({ place, task: canaryIn(place) }))
   if (!isBeside) {

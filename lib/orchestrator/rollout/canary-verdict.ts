@@ -1,5 +1,6 @@
 /** Decides whether a canary waits, fails or is promoted. Pure. */
-import { type OpenCanary, periodOf, promotionAtMs, trafficFault, trafficText, type VersionCounts } from '../../model/canary.js'
+import { type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../model/canary.js'
+import { trafficDoubt, trafficFault, trafficText } from '../../model/canary-traffic.js'
 import { isFailing, isUnready } from '../../model/health.js'
 import type { Task } from '../../model/task.js'
 import { isMeantToRun, isOver, isServing, nodeIsGone } from '../task-facts.js'
@@ -25,6 +26,8 @@ export type CanaryVerdict =
   | { readonly type: 'waits'; readonly reason: string }
   /** Nothing under way will give this slot a ready canary, so the rollout's deadline runs. */
   | { readonly type: 'stuck'; readonly task: Task | undefined }
+  /** Its errors may be chance. The rollout's deadline runs until further requests decide. */
+  | { readonly type: 'doubted'; readonly failure: Failure }
 
 export function canaryVerdict(
   course: Course,
@@ -60,7 +63,9 @@ export function canaryVerdict(
       canaries.begun.some(({ specVersion }) => specVersion === service.specVersion)
     return isMoving ? { type: 'waits', reason: startsText(canaries) } : { type: 'stuck', task }
   }
-  const sinceMs = tasks.reduce((latest, { observedAtMs }) => Math.max(latest, observedAtMs), service.rollout?.startedAtMs ?? 0)
+  if (course.port !== undefined && tasks.length > 0) return { type: 'waits', reason: course.port.why ?? startsText(canaries) }
+  const earliestMs = Math.max(service.rollout?.startedAtMs ?? 0, service.portCheck?.atMs ?? 0)
+  const sinceMs = tasks.reduce((latest, { observedAtMs }) => Math.max(latest, observedAtMs), earliestMs)
   const isOnTrial = tally.waitsUntil(sinceMs + policy.monitorMs)
   if (canary.stage === 'starting')
     return isOnTrial ? { type: 'waits', reason: startsText(canaries) } : { type: 'watching', sinceMs }
@@ -73,6 +78,8 @@ export function canaryVerdict(
     return { type: 'promoted', reason: `promoted after ${after}; without a route, no requests are counted` }
   // A new leader has no counts at first, and must not take that for a canary without errors.
   if (traffic === undefined || traffic.askedAtMs < atMs) return waits
+  const doubt = trafficDoubt(traffic, canary.maxErrorRate)
+  if (doubt !== undefined) return { type: 'doubted', failure: { reason: doubt, task: tasks[0] } }
   return { type: 'promoted', reason: `promoted after ${after}; ${trafficText(traffic)}` }
 }
 

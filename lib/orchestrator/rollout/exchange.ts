@@ -8,6 +8,7 @@ import { isFailing } from '../../model/health.js'
 import type { Task } from '../../model/task.js'
 import { hasRoomFor, hasRoomInPlaceOf, volumeGiverOf } from '../../scheduler/index.js'
 import { homesOfTask } from '../../store/nouns/volume/queries.js'
+import { inOrderOfGoing, judgeStops } from '../stops/judge.js'
 import { isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { type Course, isHeld, versionForMove } from './course.js'
@@ -36,32 +37,31 @@ export function nextMoves(course: Course, tally: Tally, resting: Resting): Moves
   const isFull = needsRoom && !hasRoomFor(view, service, spec, () => true)
   const relieved = tally.exchanges.filter((exchange) => isRelieved(course, tally, exchange)).map(({ task }) => task)
   const stranded = strandedTasks(course, tally)
-  const interrupted = interruptedTasks(course, tally, { isFull })
+  // The judge reads the tables, which do not have this plan's stops yet.
+  const interrupted = stranded.length > 0 ? [] : interruptedTasks(course, tally, { isFull })
   const begun = [...beginMoves(course, tally, { isFull }), ...beginUpdates(course, tally, resting)]
   const replaced = isHeld(course) ? [] : tally.idle.filter((task) => freshness.canReplace(task))
   return { begun, stopped: [...tally.overdue, ...relieved, ...stranded, ...interrupted], stranded, replaced }
 }
 
 /** True if the successor has run for long enough to take over. */
-function isRelieved({ view, policy }: Course, tally: Tally, { task, successor }: Exchange): boolean {
+function isRelieved(course: Course, tally: Tally, { task, successor }: Exchange): boolean {
+  const { view, policy, port, freshness } = course
   if (!isServing(successor) || isFailing(successor)) return false
-  return mustLeave(view, task) || !tally.waitsUntil(successor.observedAtMs + overlapMs(policy, tally.total))
+  if (mustLeave(view, task) && successor.specVersion === versionForMove(course, task)) return true
+  if (port !== undefined && !freshness.isCurrent(task)) return false
+  return !tally.waitsUntil(successor.observedAtMs + overlapMs(policy, tally.total))
 }
 
-/** Tasks that no other node can take stop at once, unless the drain holds them or the budget needs them. */
-function strandedTasks({ view, policy }: Course, tally: Tally): readonly Task[] {
-  const tasks: Task[] = []
-  for (const { task, isUnplaced } of tally.exchanges) {
-    if (!isUnplaced || !mustLeave(view, task)) continue
-    const drain = view.node(task.node ?? '')?.drain
-    if (drain?.isHolding || tally.serving <= policy.minRunning) {
-      if (drain !== undefined) tally.waitsUntil(drain.untilMs)
-      continue
-    }
-    tally.serving--
-    tasks.push(task)
-  }
-  return tasks
+/** Tasks that no other node can take stop at once, unless the drain holds them or the service needs them. */
+function strandedTasks({ view, policy, standings }: Course, tally: Tally): readonly Task[] {
+  const drainOf = ({ node = '' }: Task) => view.node(node)?.drain
+  const all = tally.exchanges.flatMap(({ task, isUnplaced }) => (isUnplaced && mustLeave(view, task) ? task : []))
+  const due = all.filter((task) => !drainOf(task)?.isHolding)
+  const going = new Set(judgeStops(standings, due, 'replace').going.slice(0, Math.max(0, tally.serving - policy.minRunning)))
+  for (const task of all) if (!going.has(task)) tally.waitsUntil(drainOf(task)?.untilMs ?? 0)
+  tally.serving -= going.size
+  return [...going]
 }
 
 /** Tasks that stop before their successor runs, because it is prepared or needs their room. */
@@ -80,17 +80,21 @@ function interruptedTasks(course: Course, tally: Tally, { isFull }: { readonly i
     return homes.every((node) => node === task.node) && hasRoomInPlaceOf(view, service, spec, task, () => true)
   }
   const prepared = tally.exchanges.filter(({ successor }) => successor.desired === 'ready' && successor.observed === 'ready')
-  const tasks = [...prepared, ...(canWait ? [] : cramped.filter(needsItsRoom))]
-    .slice(0, stopsAllowed(policy, tally))
-    .map(({ task }) => task)
+  const due = [...prepared, ...(canWait ? [] : cramped.filter(needsItsRoom))].map(({ task }) => task)
+  const paced = inOrderOfGoing(course.standings, due).slice(0, stopsAllowed(policy, tally))
+  const { going: tasks, spared, why } = judgeStops(course.standings, paced, 'replace')
+  tally.whySpared = why
   tally.serving -= tasks.length
-  tally.doubled -= tasks.length
+  // A spared task must not hold up the replacement of the broken tasks for which it stands in.
+  tally.doubled -= tasks.length + spared.length
   tally.down += tasks.length
   return tasks
 }
 
 function beginMoves(course: Course, tally: Tally, { isFull }: { readonly isFull: boolean }): Moves['begun'] {
+  const { worthOf } = course.standings
   const begun = tally.leaving
+    .toSorted((a, b) => worthOf(a.task) - worthOf(b.task))
     .map(({ place, task }) => ({ place, specVersion: versionForMove(course, task) }))
     .filter(({ place, specVersion }) => !tally.waitsUntil(retryAtMs(course, place, specVersion)))
     // Without room no successor starts, so there is nothing to pace.
@@ -99,11 +103,16 @@ function beginMoves(course: Course, tally: Tally, { isFull }: { readonly isFull:
   return begun
 }
 
-/** Takes the lowest slots first. A slot whose successor has failed gets one more attempt, after all other slots. */
+/**
+ * Takes the tasks that are missed least first, and of these the lowest slots. A slot whose successor has failed gets one more
+ * attempt, after all other slots.
+ */
 function beginUpdates(course: Course, tally: Tally, resting: Resting): Moves['begun'] {
   const count = isHeld(course) ? 0 : updatesAllowed(course.policy, tally)
   if (count === 0) return []
   const { specVersion } = course.service
+  const { worthOf, busyCount } = course.standings
+  const worthIn = ({ occupancy }: Place): number => (occupancy.state === 'filled' ? worthOf(occupancy.task) : 0)
   const lowest = (excluded: ReadonlySet<number>): readonly Place[] => {
     const accepts = (place: Place): boolean =>
       !excluded.has(place.slot.number) &&
@@ -112,11 +121,11 @@ function beginUpdates(course: Course, tally: Tally, resting: Resting): Moves['be
       !tally.waitsUntil(retryAtMs(course, place, specVersion))
     const places = [
       ...tally.outdated.map(({ place }) => place).filter(accepts),
-      ...restingOutdated(course, resting, count, accepts),
+      ...restingOutdated(course, resting, count + busyCount, accepts),
     ]
     // A slot is in both lists if it came to rest between two steps of this plan.
     const bySlot = new Map(places.map((place) => [place.slot.number, place]))
-    return [...bySlot.values()].sort((a, b) => a.slot.number - b.slot.number).slice(0, count)
+    return [...bySlot.values()].sort((a, b) => worthIn(a) - worthIn(b) || a.slot.number - b.slot.number).slice(0, count)
   }
   const untried = lowest(tally.failed)
   const hasRoom = untried.length < count && tally.failed.size > 0

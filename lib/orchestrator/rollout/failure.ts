@@ -32,13 +32,13 @@ export function crashIn(course: Course, rollout: Rollout, slot: Slot): Failure |
   return undefined
 }
 
-function faultOf({ view, service, spec }: Course, rollout: Rollout, slot: Slot, task: Task): string | undefined {
+function faultOf({ view, service, spec, port }: Course, rollout: Rollout, slot: Slot, task: Task): string | undefined {
   const ofRollout = slot.tasks.filter(({ specVersion }) => specVersion >= rollout.specVersion)
   if (delayAfterDeathsMs(view, ofRollout, task, spec.restart) !== undefined) return 'seems to kill the nodes that run it'
   if (!endedByItself(task) || endedWithNode(task) || task.message.startsWith(stoppedMessage)) return undefined
   if (task.observed === 'failed') return `failed: ${task.message}`
-  if (task.observed === 'complete')
-    return spec.restart.when === 'any' && !isRepeating(rollout, slot) ? `ended instead of running on: ${task.message}` : undefined
+  const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(rollout, slot))
+  if (task.observed === 'complete') return mustRunOn ? `ended instead of running on: ${task.message}` : undefined
   return nextNode(view, service, spec, task) === 'now' ? undefined : `was rejected, and no other node can run it: ${task.message}`
 }
 
@@ -79,6 +79,6 @@ export function retryAtMs({ view, service, spec }: Course, { slot, occupancy }: 
   return last.observedAtMs + Math.max(1_000, spec.restart.delayMs)
 }
 
-export function nameOf({ view, spec }: Course, { slot, node }: Task): string {
+export function nameOf({ view, spec }: Pick<Course, 'view' | 'spec'>, { slot, node }: Task): string {
   return `${spec.name}.${slot} on ${view.node(node ?? '')?.name ?? 'a removed node'}`
 }

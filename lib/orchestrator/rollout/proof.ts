@@ -12,8 +12,8 @@ export type Proof = 'none' | 'unconfirmed' | 'confirmed'
 /** A node's first contact with a leader may change no table, so the planner looks again after this time. */
 export const confirmAfterMs = 250
 
-export function proofOf({ view, service }: Course, { done }: Tally, { isUnheard }: Silence): Proof {
-  if (done === 0) return 'none'
+export function proofOf({ view, service, port }: Course, { done }: Tally, { isUnheard }: Silence): Proof {
+  if (done === 0 || port !== undefined) return 'none'
   const witnesses = [...view.runningOfService(service.id).keys()].filter((id) => view.node(id)?.state !== 'down')
   // Without running tasks, the slots are done because their tasks have completed.
   const isConfirmed = witnesses.length === 0 || witnesses.some((id) => view.node(id)?.state === 'ready' && !isUnheard?.(id))

@@ -19,6 +19,7 @@ import type { Change } from '../../store/changes.js'
 import type { Op } from '../../store/command.js'
 import { blobKey } from '../../store/nouns/blob/rows.js'
 import { decide } from '../../store/nouns/service/decide.js'
+import { portWaitOf } from '../../store/nouns/service/port-wait.js'
 import type { Row } from '../../store/rows.js'
 import { refusalOf } from '../../store/store.js'
 import { Tables } from '../../store/tables.js'
@@ -169,6 +170,7 @@ class Stage {
    */
   *#playOut(id: string, log: StepLog, wasVersion: number): Generator<void, PlacementReport | undefined> {
     const tables = this.#tables
+    this.#assumeOpenPorts(tables.service(id) as Service)
     for (;;) {
       const { version } = tables
       let wakeAtMs: number | undefined
@@ -190,6 +192,13 @@ class Stage {
       if (wakeAtMs === undefined) return report
       this.#nowMs = wakeAtMs
     }
+  }
+
+  #assumeOpenPorts(service: Service): void {
+    if (portWaitOf(this.#tables, service) === undefined) return
+    this.#apply([
+      { op: 'service.probed', id: service.id, specVersion: service.specVersion, state: 'accepted', task: '', why: '' },
+    ])
   }
 
   #obedientReports(id: string): readonly TaskObservation[] {

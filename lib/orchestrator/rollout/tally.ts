@@ -11,7 +11,7 @@ import { startsAtMs } from '../restart.js'
 import type { Slot } from '../slots.js'
 import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
-import { type Course, versionFor } from './course.js'
+import { attemptEndMs, type Course, isHeld, versionFor } from './course.js'
 import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline } from './failure.js'
 import { type Counts, settleMs } from './policy.js'
 import type { Resting } from './resting.js'
@@ -57,6 +57,8 @@ export class Tally implements Counts {
   waitingForData: Task | undefined
   /** The first new task that has been ready and is not now. Its node never ends it, so it does not count as moving. */
   unready: Task | undefined
+  /** Why a task may not make way for its successor. */
+  whySpared: string | undefined
   /** Failures that the rollout's record does not have yet, by slot. */
   readonly failures = new Map<number, Failure>()
   /** As in the record, with the new failures. */
@@ -81,6 +83,9 @@ export class Tally implements Counts {
       this.done -= slots
       if (slots > 0) this.#addRunning(sinceMs, slots)
     }
+    if (course.port === undefined) return
+    this.#addAwaitingPort(this.done)
+    this.done = 0
   }
 
   add(place: Place): void {
@@ -131,10 +136,21 @@ export class Tally implements Counts {
   }
 
   #addRunning(sinceMs: number, slots: number): void {
-    const { policy } = this.#course
+    const { policy, port } = this.#course
+    if (port !== undefined) {
+      this.#addAwaitingPort(slots)
+      return
+    }
     if (this.waitsUntil(sinceMs + settleMs(policy))) this.settling += slots
     if (this.waitsUntil(sinceMs + policy.monitorMs)) this.open += slots
     else this.done += slots
+  }
+
+  /** The leader's probes end this wait. */
+  #addAwaitingPort(slots: number): void {
+    this.settling += slots
+    this.open += slots
+    this.isMoving ||= slots > 0
   }
 
   #addExchange(serving: Serving, successor: Task): void {
@@ -142,7 +158,7 @@ export class Tally implements Counts {
     const isStranded = isUnplaced && mustLeave(this.#course.view, serving.task)
     this.serving++
     if (isServing(successor) && isUnready(successor)) this.unready ??= successor
-    else if (isFailing(successor)) this.isMoving = true
+    else if (isFailing(successor) || (isServing(successor) && this.#course.port !== undefined)) this.isMoving = true
     // A task that cannot leave its node must not hold up the tasks that can.
     if (!isStranded) this.doubled++
     if (this.#course.freshness.isCurrent(serving.task)) this.#addRunning(serving.task.observedAtMs, 1)
@@ -156,6 +172,7 @@ export class Tally implements Counts {
     const { slot } = place
     if (task !== undefined && !freshness.isCurrent(task)) {
       if (versionFor(this.#course, slot) !== task.specVersion) this.idle.push(task)
+      else if (this.#rollout !== undefined && !isHeld(this.#course)) this.waitsUntil(attemptEndMs(this.#course, task))
     } else if (this.failed.has(slot.number) || this.#hasRepeated(place)) return
     else if (task === undefined) this.isMoving = true
     else if (this.isOverdue(task)) return

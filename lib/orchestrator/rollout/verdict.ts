@@ -1,7 +1,7 @@
 /** Decides whether a rollout goes on, completes, pauses or rolls back, and keeps its record up to date. Pure. */
 import { SkeinError } from '../../base/errors.js'
 import { isUnready } from '../../model/health.js'
-import { lastGood, type Rollout, type RolloutStep, untriedReason } from '../../model/rollout.js'
+import { lastGood, type Rollout, type RolloutStep, restoresGood, untriedReason } from '../../model/rollout.js'
 import { type Task, taskId } from '../../model/task.js'
 import { dataWords } from '../../model/volume.js'
 import { obstacleFor, summaryOf } from '../../scheduler/index.js'
@@ -27,7 +27,7 @@ export interface RolloutVerdict extends PlanStep {
 export const noVerdict: RolloutVerdict = { ops: [], wakeAtMs: undefined, isHalted: false }
 
 export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: Silence, canary?: CanaryVerdict): RolloutVerdict {
-  const { view, service, spec, policy, gate, nowMs } = course
+  const { view, service, spec, policy, gate, port, nowMs } = course
   const { rollout } = service
   if (rollout === undefined) return noVerdict
   const { specVersion, phase } = rollout
@@ -36,8 +36,13 @@ export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: S
   const [failure] = failures.values()
   if (gate.state === 'failed') return halt(course, step, gate)
   if (failure !== undefined && hasTooManyFailures(policy, failed.size, total)) return halt(course, step, failure)
+  if (port?.hasFailed) {
+    // No task has accepted, so no policy tolerates this failure.
+    const task = view.taskById(port.task ?? '')
+    return halt(course, { ...step, failed: task === undefined ? step.failed : [task.slot] }, { task, reason: port.why ?? '' })
+  }
   if (gate.state === 'open' && tally.open === 0 && canary === undefined) {
-    const proof = restoresGood(course, rollout) ? 'confirmed' : proofOf(course, tally, silence)
+    const proof = restoresGood(service) ? 'confirmed' : proofOf(course, tally, silence)
     if (proof === 'confirmed') {
       const reason = failed.size === 0 ? '' : `the version failed in ${failed.size} of ${total} slots, which the policy allows`
       return record(course, rollout, { ...step, phase: phase === 'updating' ? 'completed' : 'rolled-back', reason })
@@ -55,7 +60,8 @@ export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: S
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
   if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(course, tally)) || hasMoves) {
     const { waitingForData: task } = tally
-    const reason = gate.state === 'wait' ? gate.reason : task === undefined ? '' : `${nameOf(course, task)} ${task.message}`
+    const ownReason = task === undefined ? (port?.why ?? '') : `${nameOf(course, task)} ${task.message}`
+    const reason = gate.state === 'wait' ? gate.reason : ownReason
     return record(course, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
   }
   if (gate.state === 'open' && policy.order === 'start-first' && tally.open > 0 && tally.open <= tally.failedAgain.size)
@@ -71,6 +77,7 @@ export function verdictOn(course: Course, tally: Tally, moves: Moves, silence: S
 function followCanary(course: Course, rollout: Rollout, step: RolloutStep, tally: Tally, verdict: CanaryVerdict): RolloutVerdict {
   if (verdict.type === 'failed') return halt(course, step, verdict.failure)
   if (verdict.type === 'waits') return record(course, rollout, { ...step, reason: verdict.reason })
+  if (verdict.type === 'doubted') return stuck(course, rollout, step, verdict.failure)
   if (verdict.type === 'stuck')
     return stuck(
       course,
@@ -103,11 +110,6 @@ function isOnlyLooping({ policy }: Course, { done, down, doubled, failed, failed
   // Any other task on trial is done before the deadline.
   const areTrialsShort = Math.max(policy.monitorMs, policy.delayMs) < policy.progressDeadlineMs
   return policy.order === 'stop-first' && allFailTwice && down + doubled === 0 && areTrialsShort
-}
-
-/** A version that has run healthy before needs no new proof. */
-function restoresGood({ service: { kept = [] } }: Course, { rollback }: Rollout): boolean {
-  return kept.some(({ specVersion, verdict }) => specVersion === rollback?.to && verdict === 'good')
 }
 
 /** Writes the step, unless the record says the same already. */
@@ -149,13 +151,13 @@ function leftBehind({ view, service }: Course, slots: number): Failure {
   }
 }
 
-function obstacleOf({ view, service, policy }: Course, { serving, open, failed }: Tally): string {
+function obstacleOf({ view, service, policy }: Course, { serving, open, failed, whySpared }: Tally): string {
   if (open === 0 && failed.size > 0) return 'the version has run healthy in no slot'
   const report = obstacleFor(view, service)
   const reasons = report === undefined ? absentHomeOf(view, service.id) : [summaryOf(report)]
   if (policy.minRunning > 0 && serving <= policy.minRunning)
     reasons.push(`availability.minRunning is ${policy.minRunning}, so none of the ${serving} running tasks may stop`)
-  return reasons.join('; ') || 'no node can take the remaining slots'
+  return reasons.join('; ') || whySpared || 'no node can take the remaining slots'
 }
 
 /** Names a slot that cannot start because the node with its data takes no task. */

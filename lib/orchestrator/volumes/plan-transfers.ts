@@ -12,7 +12,7 @@ import type { View } from '../../store/view.js'
 import type { PlanStep } from '../plan.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
 import { planSpares } from './plan-spares.js'
-import { budgetObstacleOf, unsuitabilityOf } from './targets.js'
+import { stopObstacleOf, unsuitabilityOf } from './targets.js'
 import { isJobTask, nameOfTask, trialOf } from './trial.js'
 import { absentEndOf, endsOf, hasEarlyPasses, opsToResume, waitsForTurn } from './work.js'
 
@@ -22,12 +22,14 @@ const listedMs = 86_400_000
 const deletionMs = 30_000
 
 export function* planTransfers(view: View, nowMs: number): Generator<PlanStep, void> {
-  // The budgets of services do not see this plan's own stops.
+  // The judge of stops does not see this plan's own stops.
   let mayStop = true
   for (const { id } of [...view.transfers()]) {
     const transfer = view.transfer(id)
     if (transfer === undefined) continue
-    const step = isActive(transfer) ? { ops: activeOps(view, transfer), wakeAtMs: undefined } : planAfter(view, transfer, nowMs)
+    const step = isActive(transfer)
+      ? { ops: activeOps(view, transfer, nowMs), wakeAtMs: undefined }
+      : planAfter(view, transfer, nowMs)
     const stops = step.ops.some((op) => op.op === 'transfer.step' && op.to === 'stopping')
     if (mayStop || !stops) yield step
     mayStop &&= !stops
@@ -37,7 +39,7 @@ export function* planTransfers(view: View, nowMs: number): Generator<PlanStep, v
     if (isReleasable(view, name)) yield { ops: [{ op: 'volume.release', name }], wakeAtMs: undefined }
 }
 
-function activeOps(view: View, transfer: Transfer): readonly Op[] {
+function activeOps(view: View, transfer: Transfer, nowMs: number): readonly Op[] {
   const { id, kind, phase } = transfer
   const failure = failureOf(view, transfer)
   if (failure !== undefined) return [{ op: 'transfer.abandon', id, as: 'failed', reason: failure }]
@@ -50,7 +52,7 @@ function activeOps(view: View, transfer: Transfer): readonly Op[] {
   if (waitsForTurn(view, transfer)) return waits(transfer, 'waits for other transfers of its nodes')
   if (phase !== 'copying' || (hasEarlyPasses(transfer) && !transfer.isCaughtUp)) return waits(transfer, undefined)
   if (kind === 'copy') return [{ op: 'transfer.step', id, from: phase, to: 'syncing' }]
-  const obstacle = obstacleToStop(view, transfer)
+  const obstacle = obstacleToStop(view, transfer, nowMs)
   return obstacle === undefined ? [{ op: 'transfer.step', id, from: phase, to: 'stopping' }] : waits(transfer, obstacle)
 }
 
@@ -83,7 +85,7 @@ function hasBegun({ observed, desired }: Task): boolean {
   return desired === 'running' && observed !== 'preparing'
 }
 
-function obstacleToStop(view: View, { kind, names }: Transfer): string | undefined {
+function obstacleToStop(view: View, { kind, names }: Transfer, nowMs: number): string | undefined {
   const running = tasksWithData(view, names).filter((task) => isServing(task) && view.node(task.node ?? '')?.state !== 'down')
   const job = running.find((task) => isJobTask(view, task))
   if (job !== undefined) return `waits for ${nameOfTask(view, job)} to end`
@@ -91,8 +93,8 @@ function obstacleToStop(view: View, { kind, names }: Transfer): string | undefin
   // A rollout would take the stop for a failure of its version.
   const updated = running.find(({ service }) => isUnderWay(view.service(service)?.rollout))
   if (updated !== undefined) return `waits for the rollout of ${nameOfTask(view, updated)}`
-  const budget = budgetObstacleOf(view, names)
-  return budget && `waits: ${budget}`
+  const obstacle = stopObstacleOf(view, names, nowMs)
+  return obstacle && `waits: ${obstacle}`
 }
 
 /** The planner's reasons begin with `waits`. It leaves the keeper's reasons alone, unless it has one of its own. */

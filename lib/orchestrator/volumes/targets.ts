@@ -1,4 +1,5 @@
 /** Decides which nodes can take data, and the tasks that follow it. Pure. */
+
 import { meetsConstraints } from '../../model/constraints.js'
 import { driverObstacle, engineDriverOf } from '../../model/driver-status.js'
 import { softwareOf } from '../../model/level.js'
@@ -8,9 +9,11 @@ import type { Task } from '../../model/task.js'
 import type { TransferPlan } from '../../model/transfer.js'
 import { marksLevel } from '../../model/volume.js'
 import { hasRoomInPlaceOf } from '../../scheduler/index.js'
-import { slotsWithData, tasksWithData, transferHolding, usesData } from '../../store/nouns/transfer/queries.js'
+import { slotsWithData, tasksWithData, usesData } from '../../store/nouns/transfer/queries.js'
 import type { SlotRef } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
+import { judgeStops } from '../stops/judge.js'
+import { Standings } from '../stops/standing.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
 
 /** The slots that will run with the data. A job without a schedule runs only once. */
@@ -59,17 +62,13 @@ export function unsuitabilityOf(view: View, names: readonly string[], node: Node
     : `${node.name} has no room for all the tasks with this data`
 }
 
-/** Names a service whose budget does not let its tasks with this data stop. */
-export function budgetObstacleOf(view: View, names: readonly string[]): string | undefined {
+/** Why a service cannot do without its tasks with this data now. */
+export function stopObstacleOf(view: View, names: readonly string[], nowMs: number): string | undefined {
   const stopping = tasksWithData(view, names).filter(isServing)
   for (const id of new Set(stopping.map(({ service }) => service))) {
-    const { name, availability } = view.service(id)?.spec ?? {}
-    if (availability === undefined) continue
-    const stays = (task: Task): boolean =>
-      isServing(task) && !stopping.includes(task) && view.node(task.node ?? '')?.state !== 'down'
-    const left = [...view.tasksOfService(id)].filter((task) => stays(task) && transferHolding(view, task) === undefined).length
-    if (left < availability.minRunning)
-      return `${name} has availability.minRunning ${availability.minRunning}, but only ${left} would keep running`
+    const [service, own] = [view.service(id), stopping.filter((task) => task.service === id)]
+    const why = service && judgeStops(new Standings(view, service, nowMs), own, 'replace').why
+    if (why !== undefined) return why
   }
   return undefined
 }

@@ -3,7 +3,8 @@ import { seededRandom } from '../../../lib/base/random.js'
 import { Balancer, CanaryCounter, Catalog } from '../../../lib/discovery/index.js'
 import { CatalogSource } from '../../../lib/dispatcher/catalog-source.js'
 import { presentService } from '../../../lib/manager/control/present.js'
-import { type CanaryPolicy, periodOf, trafficFault } from '../../../lib/model/canary.js'
+import { type CanaryPolicy, periodOf } from '../../../lib/model/canary.js'
+import { trafficDoubt, trafficFault } from '../../../lib/model/canary-traffic.js'
 import { emptyCatalog } from '../../../lib/model/catalog.js'
 import { keptNodeMessage } from '../../../lib/model/node.js'
 import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
@@ -53,15 +54,41 @@ function judge(world: World, requests: number, errors: number, askedAtMs = world
   return world
 }
 
-t.test('a verdict needs 50 requests, and a rate above both the limit and the old version', async (t) => {
-  for (const [requests, errors, oldErrors, fails] of [
-    [49, 49, 0, false],
-    [50, 3, 0, true],
-    [100, 5, 0, false],
-    [100, 30, 30, false],
-    [100, 31, 30, true],
-  ] as const)
-    t.equal(trafficFault({ canary: { requests, errors }, old: { requests: 100, errors: oldErrors } }, 0.05) !== undefined, fails)
+t.test('a canary fails on errors that are unlikely by chance, or on its rate from 50 requests on', async (t) => {
+  for (const [requests, errors, oldErrors, verdict, maxErrorRate = 0.05] of [
+    [0, 0, 0, 'passes'],
+    [10, 1, 0, 'passes'],
+    [1, 1, 0, 'waits'],
+    [2, 2, 0, 'waits'],
+    [10, 2, 0, 'waits'],
+    [3, 3, 0, 'fails'],
+    [10, 5, 0, 'fails'],
+    [49, 49, 0, 'fails'],
+    [10, 5, 50, 'passes'],
+    [30, 30, 100, 'waits'],
+    [10, 1, 0, 'fails', 0],
+    [10, 0, 0, 'passes', 1],
+    [50, 3, 0, 'fails'],
+    [100, 5, 0, 'passes'],
+    [100, 30, 30, 'passes'],
+    [100, 31, 30, 'fails'],
+  ] as const) {
+    const counts = { canary: { requests, errors }, old: { requests: 100, errors: oldErrors } }
+    const found = trafficFault(counts, maxErrorRate) ? 'fails' : trafficDoubt(counts, maxErrorRate) ? 'waits' : 'passes'
+    t.equal(found, verdict, `${errors} of ${requests}, beside ${oldErrors} of 100`)
+  }
+})
+
+t.test('few canaries at their limit fail by chance, although each of their first 49 requests is judged', async (t) => {
+  const random = seededRandom(7)
+  const fails = (): boolean => {
+    for (let requests = 1, errors = 0; requests < 50; requests++) {
+      errors += Number(random() < 0.05)
+      if (trafficFault({ canary: { requests, errors }, old: { requests: 0, errors: 0 } }, 0.05)) return true
+    }
+    return false
+  }
+  t.ok(Array.from({ length: 5_000 }, fails).filter(Boolean).length < 50)
 })
 
 t.test('a manual canary gets its share for any time, and its promotion completes the rollout', async (t) => {
@@ -107,13 +134,22 @@ t.test('failed requests roll a canary back, with the numbers', async (t) => {
 t.test('a timed canary is promoted only on counts from after its time, and says if they are too few', async (t) => {
   const world = worldWith({ promote: 30_000 }).deploy('v2').run(20_000)
   const earlyMs = world.nowMs
-  t.equal(stateOf(judge(world, 10, 10)), 'watching')
-  t.equal(stateOf(judge(world.run(20_000), 10, 10, earlyMs)), 'watching')
-  t.equal(stateOf(judge(world, 10, 10)), 'promoted')
+  t.equal(stateOf(judge(world, 10, 0)), 'watching')
+  t.equal(stateOf(judge(world.run(20_000), 10, 0, earlyMs)), 'watching')
+  t.equal(stateOf(judge(world, 10, 0)), 'promoted')
   t.match(presentService(world.run().tables, world.web).rollout, {
     phase: 'completed',
     reason: /too few requests.* 10 of the 50/,
   })
+})
+
+t.test('errors that leave doubt hold a promotion back until more requests decide, or the deadline does', async (t) => {
+  const doubted = () => judge(worldWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
+  t.match(doubted().rollout.reason, 'failed 2 of 2 requests (100%), and needs more requests')
+  t.equal(stateOf(judge(doubted(), 40, 2)), 'promoted')
+  const world = doubted()
+  world.nowMs += 60_000
+  t.match(judge(world, 2, 2).run().rollout, { phase: 'rolled-back', rollback: { failure: /failed 2 of 2/ } })
 })
 
 t.test('a second deploy, a scale and a drain keep the canary to its size', async (t) => {

@@ -6,10 +6,11 @@ import { type Node, stoppedNodeMessage } from '../../../lib/model/node.js'
 import type { Rollout } from '../../../lib/model/rollout.js'
 import type { Service } from '../../../lib/model/service.js'
 import { isTerminal, stoppedMessage, type Task, type TaskState } from '../../../lib/model/task.js'
-import { drainOps, newDeploy } from '../../../lib/orchestrator/index.js'
+import { drainOps, newDeploy, opsAfterProbe, portProbeOf } from '../../../lib/orchestrator/index.js'
 import { isMeantToRun, isServing } from '../../../lib/orchestrator/task-facts.js'
 import type { Op } from '../../../lib/store/command.js'
 import { decide } from '../../../lib/store/nouns/service/decide.js'
+import { portWaitOf } from '../../../lib/store/nouns/service/port-wait.js'
 import type { View } from '../../../lib/store/view.js'
 import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../bench-cluster.js'
 
@@ -21,8 +22,8 @@ export interface Report {
 
 /**
  * The next report of a task. `hangs` never gets healthy, `crashes` fails after 3 s, `exits` completes after 1 s, `missing` is
- * rejected, and `pulls` prepares for 5 minutes. `unready` never gets ready, and `wavers` is ready for 1 s only.
- * Further words limit that to the named nodes or slots.
+ * rejected, and `pulls` prepares for 5 minutes. `unready` never gets ready, and `wavers` is ready for 1 s only. `deaf` never
+ * listens, and `late` does after 30 s. Further words limit that to the named nodes or slots.
  */
 export function nextReport(view: View, task: Task): Report | undefined {
   const node = view.node(task.node ?? '')
@@ -141,6 +142,7 @@ export class World extends BenchCluster {
     const endMs = this.nowMs + ms
     for (;;) {
       this.plan()
+      const probeAtMs = this.#probe()
       const tasks = this.tasks(this.id)
       this.leastServing = Math.min(this.leastServing, new Set(tasks.filter(isServing).map(({ slot }) => slot)).size)
       this.mostStarted = Math.max(this.mostStarted, tasks.filter(({ observed }) => /starting|running/.test(observed)).length)
@@ -148,10 +150,25 @@ export class World extends BenchCluster {
         const report = nextReport(this.tables, task)
         return report === undefined ? [] : [{ message: `now ${report.state}`, ...report, task: task.handle }]
       })
-      const nextMs = Math.min(this.wakeAtMs() ?? Number.POSITIVE_INFINITY, ...reports.map(({ atMs }) => atMs))
+      const nextMs = Math.min(this.wakeAtMs() ?? Number.POSITIVE_INFINITY, probeAtMs, ...reports.map(({ atMs }) => atMs))
       this.nowMs = Math.max(this.nowMs, Math.min(nextMs, endMs))
       if (nextMs > endMs) return this
       this.apply({ op: 'tasks.observe', updates: reports.filter(({ atMs }) => atMs <= this.nowMs) })
     }
+  }
+
+  /** Does one round of the leader's probes. Returns when to plan and probe again. */
+  #probe(): number {
+    const { tables, web, nowMs } = this
+    const probe = web && portWaitOf(tables, web) && portProbeOf(tables, web, nowMs, 0)
+    if (probe === undefined) return Number.POSITIVE_INFINITY
+    const problems = probe.tasks.map(({ specVersion, observedAtMs }) => {
+      const [kind] = tables.spec(this.id, specVersion)?.task.command ?? []
+      return kind === 'deaf' || (kind === 'late' && nowMs < observedAtMs + 30_000) ? 'nobody listens' : undefined
+    })
+    const ops = opsAfterProbe(tables, probe, problems)
+    if (ops.length === 0) return nowMs + Math.ceil(probe.pauseMs)
+    this.apply(...ops)
+    return nowMs
   }
 }

@@ -1,7 +1,7 @@
-/** The operation by which the leader scales a service. Pure. */
+/** The operations by which the leader scales a service. Pure. */
 import { scalingObstacleKinds } from '../../../model/autoscale.js'
 import { keyIn } from '../../../model/lease.js'
-import { natural, object, oneOf, optional, string } from '../../../wire/decode.js'
+import { array, natural, object, oneOf, optional, string } from '../../../wire/decode.js'
 import { operation } from '../../operation.js'
 import { admitService } from '../namespace/admit.js'
 import { backlogOf } from '../queue/queries.js'
@@ -36,6 +36,15 @@ export const autoscaleOps = {
       if (to > from) admitService(tables, { id, spec: was.spec, resolved, isRescue: false })
       draft.write({ kind: 'service', key: id, record: { ...was, autoscaled: { ...count, ...(obstacle && { obstacle }) } } })
       if (from !== to) draft.write({ kind: 'spec', key: specKey(id, was.specVersion), record: resolved })
+    },
+  ),
+  'service.parked': operation(
+    { level: 6, fields: { id: string, slots: array(object({ slot: natural, nodeName: string })) } },
+    (draft, { id, slots }) => {
+      const was = draft.tables.service(id)
+      if (was === undefined) return
+      const { parked: _outdated, ...rest } = was
+      draft.write({ kind: 'service', key: id, record: { ...rest, ...(slots.length > 0 && { parked: slots }) } })
     },
   ),
 }

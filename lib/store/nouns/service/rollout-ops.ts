@@ -9,6 +9,7 @@ import {
   type KeptVersion,
   keptVersionsMax,
   lastGood,
+  portStates,
   type RollbackCause,
   type Rollout,
   rolloutPhases,
@@ -41,6 +42,15 @@ export const rolloutOps = {
     if (was?.specVersion === specVersion)
       draft.write({ kind: 'service', key: id, record: { ...was, provenVersion: specVersion } })
   }),
+  /** Records a probe of this version's routed ports. */
+  'service.probed': operation(
+    { level: 6, fields: { id: string, specVersion: natural, state: oneOf(...portStates), task: string, why: string } },
+    (draft, { id, specVersion, state, task, why }) => {
+      const was = draft.tables.service(id)
+      const portCheck = { specVersion, state, task, why, atMs: draft.atMs }
+      if (was?.specVersion === specVersion) draft.write({ kind: 'service', key: id, record: { ...was, portCheck } })
+    },
+  ),
   /** `id` is the service's id. Skips a step of a rollout that was paused or superseded after the step was planned. */
   'rollout.step': operation({ level: 3, fields: { id: string, step: rolloutStep } }, (draft, { id, step }) => {
     const service = draft.tables.service(id)

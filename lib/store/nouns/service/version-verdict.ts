@@ -1,4 +1,5 @@
 /** Judges a version of a service at the moment at which it is replaced. Only a good version is restored by default. Pure. */
+
 import { openCanaryOf } from '../../../model/canary.js'
 import { levelOf } from '../../../model/level.js'
 import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood } from '../../../model/rollout.js'
@@ -6,6 +7,7 @@ import type { Service } from '../../../model/service.js'
 import { endedWithNode, stoppedMessage, wasDisplaced } from '../../../model/task.js'
 import type { View } from '../../view.js'
 import { sharesOf } from '../task/census.js'
+import { portWaitOf } from './port-wait.js'
 
 type VersionVerdict = KeptVersion['verdict']
 
@@ -27,6 +29,8 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
   // an earlier version was good, because a rollback would prefer this version to it.
   const mustLast = hasFailed || lastGood(service.kept) !== undefined
   const latestMs = mustLast ? atMs - (service.spec.update?.monitorMs ?? defaultMonitorMs) : Number.POSITIVE_INFINITY
+  const port = portWaitOf(view, service)
+  if (port !== undefined) return hasFailed || port.hasFailed ? 'failed' : 'unproven'
   if (runsHealthy(view, id, first, latestMs)) return 'good'
   if (hasFailed) return 'failed'
   return rollout === undefined && hasCompleted(view, id) ? 'good' : 'unproven'

@@ -19,9 +19,9 @@ import { boundVolumesOfTask, dataOfTask, homeOf, type SlotRef } from '../volume/
 export function slotsWithData(view: View): readonly SlotRef[] {
   const slots: SlotRef[] = []
   for (const service of new Set([...view.servicesOfTasks(), ...Array.from(view.services(), ({ id }) => id)])) {
-    const { specVersion = 0, spec, previous } = view.service(service) ?? {}
+    const { specVersion = 0, spec, previous, parked = [] } = view.service(service) ?? {}
     if (spec !== undefined && spec.task.mounts === undefined && previous?.task.mounts === undefined) continue
-    const numbers = new Set(spec === undefined ? [] : [1])
+    const numbers = new Set(spec === undefined ? [] : [1, ...parked.map(({ slot }) => slot)])
     for (const task of view.tasksOfService(service)) {
       if (!isTerminal(task.observed) && task.specVersion !== specVersion) slots.push(task)
       if (spec !== undefined && (task.desired !== 'remove' || !isTerminal(task.observed))) numbers.add(task.slot)

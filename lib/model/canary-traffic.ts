@@ -1,0 +1,54 @@
+/** Judges a canary by its requests. Pure. */
+import type { RequestCount, VersionCounts } from './canary.js'
+
+/** From this many requests on, the rate itself decides. With fewer, two unlucky answers would condemn a version. */
+const manyRequests = 50
+/** Errors that a sound version has this seldom fail the canary. The counts are judged every second, which multiplies the risk. */
+const failingChance = 0.001
+/** Errors that a sound version has this seldom hold a promotion back. With a smaller value, one error in three requests passes. */
+const doubtfulChance = 0.2
+
+/** Why the canary has failed. Undefined if it has not, or not yet. */
+export function trafficFault(counts: VersionCounts, maxErrorRate: number): string | undefined {
+  if (chanceOf(counts, maxErrorRate) >= failingChance) return undefined
+  return `the canary failed ${countText(counts.canary)}, above maxErrorRate ${percentText(maxErrorRate)}; the old version failed ${countText(counts.old)}`
+}
+
+/** Why a canary that has not failed cannot be promoted yet. The old version's errors do not excuse one that has served nobody. */
+export function trafficDoubt(counts: VersionCounts, maxErrorRate: number): string | undefined {
+  const hasServedNobody = rateOf(counts.canary) === 1 && maxErrorRate < 1
+  if (!hasServedNobody && chanceOf(counts, maxErrorRate) >= doubtfulChance) return undefined
+  return `the canary failed ${countText(counts.canary)}, and needs more requests that succeed`
+}
+
+export function trafficText({ canary, old }: VersionCounts): string {
+  if (canary.requests < manyRequests)
+    return `too few requests for a rate: the canary got ${canary.requests} of the ${manyRequests} needed, and failed ${canary.errors}`
+  return `the canary failed ${countText(canary)}; the old version failed ${countText(old)}`
+}
+
+/** The chance of at least the canary's errors, for a version that fails exactly as often as it may: the tail of the binomial. */
+function chanceOf({ canary, old }: VersionCounts, maxErrorRate: number): number {
+  const { requests, errors } = canary
+  const allowed = Math.max(maxErrorRate, rateOf(old))
+  if (rateOf(canary) <= allowed) return 1
+  if (requests >= manyRequests) return 0
+  let chanceOfFewer = 0
+  for (let count = 0, ways = 1; count < errors && count <= requests; count++) {
+    chanceOfFewer += ways * allowed ** count * (1 - allowed) ** (requests - count)
+    ways *= (requests - count) / (count + 1)
+  }
+  return 1 - chanceOfFewer
+}
+
+function rateOf({ requests, errors }: RequestCount): number {
+  return requests === 0 ? 0 : errors / requests
+}
+
+function countText(count: RequestCount): string {
+  return `${count.errors} of ${count.requests} requests (${percentText(rateOf(count))})`
+}
+
+function percentText(rate: number): string {
+  return `${Number((rate * 100).toFixed(2))}%`
+}

@@ -1,0 +1,30 @@
+/** A version behind a route is good only once its port has accepted a connection. Pure. */
+
+import { levelOf } from '../../../model/level.js'
+import type { TaskPort } from '../../../model/port.js'
+import { isProven, type PortCheck, restoresGood } from '../../../model/rollout.js'
+import type { Service } from '../../../model/service.js'
+import type { View } from '../../view.js'
+
+export interface PortWait extends Partial<Pick<PortCheck, 'task' | 'why'>> {
+  readonly hasFailed: boolean
+}
+
+/** Undefined if the current version needs no further evidence from its ports. */
+export function portWaitOf(view: View, service: Service): PortWait | undefined {
+  const { spec, rollout, portCheck } = service
+  if (spec.routes === undefined || levelOf(view.cluster) < 6 || isProven(service) || restoresGood(service)) return undefined
+  if (routedPortsOf(view, service).length === 0) return undefined
+  if (portCheck === undefined || portCheck.specVersion < (rollout?.specVersion ?? 1)) return { hasFailed: false }
+  const { state, task, why, atMs } = portCheck
+  if (state === 'accepted') return undefined
+  // A resumed rollout gets its whole time again.
+  return atMs < (rollout?.phaseAtMs ?? 0) ? { hasFailed: false } : { hasFailed: state === 'failed', task, why }
+}
+
+/** A route that only redirects needs no listener, and a job is judged by its exit code. */
+export function routedPortsOf(view: View, { id, specVersion }: Service): readonly TaskPort[] {
+  const { routes = [], task, mode } = view.spec(id, specVersion) ?? {}
+  const indexes = new Set(routes.flatMap(({ redirectTo, portIndex }) => (redirectTo === undefined ? portIndex : [])))
+  return mode?.job === undefined ? (task?.ports ?? []).filter((_, index) => indexes.has(index)) : []
+}

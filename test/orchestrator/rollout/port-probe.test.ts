@@ -1,0 +1,74 @@
+import t from 'tap'
+import { presentService } from '../../../lib/manager/control/present.js'
+import { World } from './world.js'
+
+const routes = [{ host: 'web.test' }]
+const worldWith = (shape = {}, options = {}) => new World({ replicas: 3, routes, ...shape }, { level: 6, ...options })
+const verdicts = ({ web }: World) => web.kept?.map(({ verdict }) => verdict)
+
+t.test('a version that never listens is rolled back, and takes at most one slot', async (t) => {
+  for (const order of ['start-first', 'stop-first'])
+    for (const policy of [{}, { parallelism: 1 }, { maxFailureRatio: 1 }, { canary: { promote: 1_000 } }]) {
+      const world = worldWith({ update: { order, ...policy } })
+        .deploy('deaf')
+        .run(50_000)
+      t.equal(world.serving.filter((each) => each === 'v1').length, order === 'start-first' ? 3 : 2)
+      t.match(world.rollout, { done: 0, reason: /^waits for web.1 on n. to accept a connection: nobody listens/ })
+      t.match(world.run().rollout, { phase: 'rolled-back', rollback: { failure: /accepted no connection within 60 s/ } })
+      t.same(
+        [world.serving, verdicts(world)],
+        [
+          ['v1', 'v1', 'v1'],
+          ['good', 'failed'],
+        ],
+      )
+    }
+})
+
+t.test('a version that listens late is waited for, also after a time without a leader', async (t) => {
+  const world = worldWith().deploy('late').run(10_000)
+  world.nowMs += 300_000
+  t.same([world.run().rollout.phase, world.serving], ['completed', ['late', 'late', 'late']])
+})
+
+t.test('a resumed rollout gives the port its whole time again', async (t) => {
+  const world = worldWith({ update: { onFailure: 'pause' } })
+    .deploy('deaf')
+    .run()
+  t.equal(world.rollout.phase, 'paused')
+  t.equal(world.steer('resume').run(50_000).rollout.phase, 'updating')
+  t.same(verdicts(world.run().deploy('v3')), ['good', 'failed'])
+})
+
+t.test('a first version is not good before it listens', async (t) => {
+  t.same(verdicts(worldWith({}, { first: 'deaf' }).deploy('v2')), ['unproven'])
+  const deaf = worldWith({}, { first: 'deaf' }).run(70_000)
+  t.match(presentService(deaf.tables, deaf.web), { portCheck: { state: 'failed' }, why: /nobody listens/ })
+  t.same(verdicts(deaf.deploy('v2')), ['failed'])
+  const late = worldWith({ update: { progressDeadlineMs: 5_000 } }, { first: 'late' }).run(40_000)
+  t.equal(presentService(late.tables, late.web).portCheck, undefined)
+  t.same(verdicts(late.deploy('v2')), ['good'])
+})
+
+t.test('a version that was good at level 5 stays good, and a rollback returns to it', async (t) => {
+  const world = worldWith({}, { first: 'deaf', level: 5 })
+  world.apply({ op: 'cluster.level', level: 6 })
+  t.equal(world.run().deploy('crashes').run().rollout.phase, 'rolled-back')
+  t.same(verdicts(world), ['good', 'failed'])
+})
+
+t.test('a route that only redirects needs no listener, and neither does a port without a route', async (t) => {
+  for (const shape of [{ routes: [{ host: 'web.test', redirectTo: 'www.test' }] }, { routes: [], ports: [{ name: 'http' }] }])
+    t.equal(worldWith(shape).deploy('deaf').run().rollout.phase, 'completed')
+})
+
+t.test('a drain during a bad start-first update moves the good task', async (t) => {
+  for (const command of ['deaf', 'hangs', 'crashes']) {
+    const world = worldWith({ replicas: 1, update: { progressDeadlineMs: 120_000 } })
+      .deploy(command)
+      .run(1_000)
+    world.drain(world.tables.node(world.running(world.id)[0]?.node ?? '')?.name ?? '')
+    const seconds = Array.from({ length: 150 }, () => world.run(1_000).serving.includes('v1'))
+    t.same([seconds.indexOf(false), world.rollout.phase], [-1, 'rolled-back'], command)
+  }
+})

@@ -1,0 +1,116 @@
+import t from 'tap'
+import { hasLostItsSlot } from '../../lib/manager/keepers/volume-keeper.js'
+import { unreadyWords } from '../../lib/model/health.js'
+import type { Task } from '../../lib/model/task.js'
+import { countOp, scalableOf } from '../../lib/orchestrator/index.js'
+import { judgeStops } from '../../lib/orchestrator/stops/judge.js'
+import { Standings } from '../../lib/orchestrator/stops/standing.js'
+import { World } from './rollout/world.js'
+
+const routes = [{ host: 'web.test' }]
+const update = { order: 'stop-first' } as const
+const autoscale = { min: 0, max: 3, requestsPerSecond: 10 }
+
+/** A service with three slots, unless the shape says otherwise. */
+function worldWith(shape = {}): World {
+  const world = new World({ replicas: 3, routes, update, ...shape }, { level: 6 })
+  return world.web.autoscaled ? scaled(world, 3) : world
+}
+
+function scaled(world: World, replicas: number): World {
+  world.apply(countOp(world.web, replicas, 'load'))
+  return world.run(10_000)
+}
+
+const slotsOf = (tasks: readonly Task[]) => tasks.map(({ slot }) => slot)
+const runningSlots = (world: World) => slotsOf(world.running(world.id))
+const taskIn = (world: World, slot: number) => world.running(world.id).find((task) => task.slot === slot) as Task
+const neededIn = ({ tables, web, nowMs }: World) => scalableOf(tables, web, nowMs, undefined)?.needed?.()
+
+function unready(world: World, ...slots: readonly number[]): World {
+  for (const slot of slots) world.observe(taskIn(world, slot), 'running', `${unreadyWords}no database`)
+  return world
+}
+
+t.test('the judge lets the least missed tasks go, and keeps the last that works', async (t) => {
+  for (const [shape, out, asked, going] of [
+    [{}, [], [1, 2], [1, 2]],
+    [{}, [2], [1, 2], [2, 1]],
+    [{}, [2, 3], [1, 2], [2]],
+    [{}, [1, 2, 3], [1], [1]],
+    [{ replicas: 1 }, [], [1], [1]],
+    [{ update: { parallelism: 0 } }, [2, 3], [1], [1]],
+    [{ availability: { minRunning: 2 } }, [], [1, 2], [1]],
+    [{ availability: { minRunning: 2 } }, [3], [1, 3], [3]],
+  ] as const) {
+    const world = unready(worldWith(shape), ...out)
+    const candidates = asked.map((slot) => taskIn(world, slot))
+    const verdict = judgeStops(new Standings(world.tables, world.web, world.nowMs), candidates, 'replace')
+    t.same(slotsOf(verdict.going), going, JSON.stringify([shape, out, asked]))
+    t.equal(verdict.why === undefined, going.length === asked.length)
+  }
+})
+
+t.test('a scale-down gets its count, and keeps the ready task', async (t) => {
+  t.same(runningSlots(unready(worldWith(), 1, 3).deploy('v1', { replicas: 1 }).run()), [2])
+})
+
+t.test('an update and a canary replace the unready task first', async (t) => {
+  for (const policy of [{}, { canary: {} }]) {
+    const world = unready(worldWith({ replicas: 2, update: { ...update, ...policy } }), 2)
+    t.same(runningSlots(world.deploy('hangs').run(30_000)), [1])
+  }
+})
+
+t.test('a task that turns unready while its sibling is about to be replaced goes first', async (t) => {
+  const world = unready(worldWith({ replicas: 2 }).deploy('v2').run(50), 2)
+  t.same(world.run(2_000).serving, ['v1', 'v2'])
+  t.same([world.run().serving, world.rollout.phase], [['v2', 'v2'], 'completed'])
+})
+
+t.test('the autoscaler keeps a good task beside a stop-first trial', async (t) => {
+  const world = worldWith({ autoscale })
+  t.equal(neededIn(world), 1)
+  t.equal(neededIn(world.deploy('deaf').run(10_000)), 2)
+  t.same(scaled(world, 2).serving.toSorted(), ['deaf', 'v1'])
+})
+
+t.test('a sleeping service serves its good version while a new one is on trial', async (t) => {
+  for (const [command, phase] of [
+    ['hangs', 'rolled-back'],
+    ['deaf', 'rolled-back'],
+    ['v2', 'completed'],
+  ] as const) {
+    const world = scaled(worldWith({ autoscale, update: {} }), 0).deploy(command)
+    t.equal(world.run(1_000).serving[0], 'v1')
+    world.leastServing = 1
+    t.same([world.run().rollout.phase, world.leastServing], [phase, 1])
+  }
+})
+
+t.test('a good version that no longer starts does not keep its fix from a sleeping service', async (t) => {
+  for (const first of ['hangs n2', 'missing n2', 'unready n2']) {
+    const world = new World({ routes, autoscale }, { level: 6, nodes: 2, first })
+    scaled(world, 0).drain('n1').deploy('v2').run()
+    t.same([world.web.kept?.[0]?.verdict, world.serving, world.rollout.phase], ['good', ['v2'], 'completed'], first)
+  }
+})
+
+t.test('a service that an operator has scaled to zero starts with its new version', async (t) => {
+  const world = worldWith({ update: {}, replicas: 1 }).deploy('v2', { replicas: 0 }).run()
+  t.same(world.deploy('v2').run(1_000).serving, ['v2'])
+})
+
+t.test('slots with data return to their nodes, the last to go first', async (t) => {
+  const world = worldWith({ autoscale })
+  const { id, tables } = world
+  const places = () => world.running(id).map(({ slot, node }) => `${slot} ${node}`)
+  const [before, isLost] = [places(), (slot: number) => hasLostItsSlot(tables, { name: '', service: id, slot })]
+  tables.write({ kind: 'service', key: id, record: { ...world.web, imageVolumesVersion: 1 } })
+  scaled(scaled(unready(world, 1, 2), 1), 0)
+  t.same([places(), [1, 2, 3].filter(isLost)], [[], []])
+  scaled(world, 1)
+  t.same(places(), before.slice(2))
+  scaled(world, 3)
+  t.same([places(), world.web.parked], [before, undefined])
+})
