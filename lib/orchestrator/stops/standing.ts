@@ -61,9 +61,12 @@ export class Standings {
     return 3 * this.of(task) + work
   }
 
-  /** A shorter job probably ends within the grace period. Sparing it too would keep a steady stream's workers for ever. */
+  /**
+   * A shorter job probably ends within the grace period. Sparing it too would keep a steady stream's workers for ever.
+   * The last jobs of a backlog begin as the load falls, so they must count well before `downAfterMs` is over.
+   */
   hasLongJob(task: Task): boolean {
-    const longMs = Math.min(this.spec.task.stopGraceMs, this.service.spec.autoscale?.downAfterMs ?? Number.POSITIVE_INFINITY)
+    const longMs = Math.min(this.spec.task.stopGraceMs, this.service.spec.autoscale?.downAfterMs ?? Number.POSITIVE_INFINITY) / 2
     return this.#nowMs - (this.#busySinceMs(task) ?? Number.POSITIVE_INFINITY) >= longMs
   }
 

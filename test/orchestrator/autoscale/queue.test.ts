@@ -31,7 +31,7 @@ function open() {
     cluster.apply({ op: 'queue.exchange', lease, turn: `t${serial++}`, ends, take: 0, ...where })
   }
   const configure = (isPaused: boolean, settings = {}) => cluster.apply({ op: 'queue.configure', isPaused, settings, ...where })
-  return { cluster, add, take, end, configure }
+  return { cluster, lease, add, take, end, configure }
 }
 
 t.test('a service follows the jobs of its queue, and stays awake while one is active', async (t) => {
@@ -134,4 +134,34 @@ t.test('dead jobs are a problem, and so are waiting jobs without a worker', asyn
   end('failed')
   configure(true)
   t.same(found(0), [['Queue team/mail has 1 dead job', undefined]])
+})
+
+t.test('idle workers go first, and a worker with a long job stays until it ends', async (t) => {
+  const { cluster, lease, add, take, end } = open()
+  const slots = () => cluster.running(cluster.id).map(({ slot }) => slot)
+  cluster.apply({ op: 'cluster.level', level: 6 })
+  add(20)
+  t.equal(cluster.run(1, idle), 4)
+  take(18)
+  end()
+  cluster.apply({ op: 'lease.open', wallMs: 0, nonce: 'm', node: 'd', epoch: 0, address: '', ttlMs: 1_000, namespace: 'team' })
+  const other = [...cluster.tables.leases.all()][1]!.id
+  for (const [each, slot] of [
+    [lease, 3],
+    [other, 4],
+  ] as const) {
+    cluster.apply({ op: 'lease.task', lease: each, task: `${cluster.id}.${slot}.1`, namespace: 'team' })
+    cluster.apply({ op: 'queue.exchange', lease: each, turn: each, ends: [], take: 1, ...where })
+  }
+  t.same([cluster.run(30, idle), slots()], [2, [3, 4]])
+  end()
+  t.same([cluster.run(2, idle), slots()], [1, [4]])
+})
+
+t.test("a lease cannot name another namespace's task", async (t) => {
+  const { cluster } = open()
+  cluster.apply({ op: 'cluster.level', level: 6 })
+  cluster.apply({ op: 'lease.open', wallMs: 0, nonce: 'm', node: 'd', epoch: 0, address: '', ttlMs: 1_000 })
+  cluster.apply({ op: 'lease.task', lease: [...cluster.tables.leases.all()][1]!.id, task: `${cluster.id}.1.1` })
+  t.same([...cluster.tables.leases.ofService(cluster.id)], [])
 })

@@ -39,8 +39,9 @@ export const leaseOps = {
   }),
   /** Skips a task of another cluster or namespace. */
   'lease.task': operationInNamespace({ level: 6, fields: { lease: string, task: string } }, (draft, op) => {
-    const [lease, task] = [leaseOf(draft, op.lease, op.namespace), draft.tables.taskById(op.task)]
-    if (task !== undefined && task.namespace === lease.namespace)
+    const lease = leaseOf(draft, op.lease, op.namespace)
+    const service = draft.tables.service(op.task.split('.')[0] ?? '')
+    if (service !== undefined && service.namespace === lease.namespace)
       draft.write({ kind: 'lease', key: lease.id, record: { ...lease, task: op.task } })
   }),
   /** With `ifFree`, a claim that would have to wait is refused. */
