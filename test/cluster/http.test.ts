@@ -122,10 +122,11 @@ t.test('why names the first broken step', async (t) => {
   await t.rejects(a.why('ftp://web.test'), { code: 'ERR_SKEIN_INVALID_OPTION' })
   t.match(await broken('http://web.test:81'), { step: 'listening node', text: `on port ${httpPort}` })
   t.match(await broken(http('none.test')), { step: 'route' })
-  await deploy(a, { name: 'deaf', task: { command: ['sleep', '600'] }, mode: { replicas: 0 }, routes: [{ host: 'deaf.test' }] })
+  const deaf = { name: 'deaf', task: { command: ['sleep', '600'] }, update: { progressDeadlineMs: 1_000 } }
+  await deploy(a, { ...deaf, mode: { replicas: 0 }, routes: [{ host: 'deaf.test' }] })
   t.match(await broken(http('deaf.test')), { step: 'healthy task' })
   await a.services.scale('deaf', 1)
-  await converged(a, 'deaf')
+  await t.rejects(converged(a, 'deaf'), { message: /^deaf does not serve its route: .*nobody listens/ })
   t.match(await broken(http('deaf.test')), { step: 'port', text: /nobody listens.*\$PORT/ })
   t.equal((await get(far, http('deaf.test'))).status, 503)
   await a.services.remove('deaf')

@@ -2,6 +2,7 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
+import { releaseLevel } from '../../lib/base/version.js'
 import { connect, createPeer, type Peer, type PeerOptions, restoreBackup, writeBackup } from '../../lib/index.js'
 import { codec, Ledger, large } from '../machines/ledger.js'
 import { eventually, freshDir, startPeer, type Teardown } from './support.js'
@@ -150,7 +151,7 @@ t.test('a cluster of an earlier release takes a command as soon as it is upgrade
   cpSync(new URL('../../../test/data/format-3', import.meta.url), dir, { recursive: true })
   const { peer, ledger } = await start(t, { dir, drivers: [] })
   t.equal(await ledger.propose(ada), 1)
-  t.equal(peer.status().level, 5)
+  t.equal(peer.status().level, releaseLevel)
 })
 
 t.test('two machines are separate, and one can be removed', async (t) => {

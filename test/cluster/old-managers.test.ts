@@ -33,7 +33,7 @@ t.test(
     await last.end('SIGTERM')
     const own = yard.spawn('first', 'm1')
     await once(own.child, 'exit')
-    t.match(own.words(), /start it with skein 0\.5\.0 or newer/, 'its own directory says so')
+    t.match(own.words(), /start it with skein 0\.6\.0 or newer/, 'its own directory says so')
     await yard.start('this', 'm1')
 
     const newcomer = yard.spawn('first', 'm4', ...join)
