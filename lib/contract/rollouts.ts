@@ -31,6 +31,8 @@ export interface ServiceVersion {
   readonly changes?: readonly FieldChange[]
   /** With the option `changes`: what a rollback to the version would change now. Absent for the current version. */
   readonly changesOnRollback?: readonly FieldChange[]
+  /** With the option `changes`: a line for each guard of a route that this rollback would take off or alter. Absent if none. */
+  readonly warningsOnRollback?: readonly string[]
   /** Set if a manager without a quorum answered. */
   readonly stale?: boolean
 }
@@ -38,7 +40,8 @@ export interface ServiceVersion {
 export interface ServiceRollouts {
   /**
    * Restores a kept version, with its secrets and configs. `to` is a `specVersion` from `versions`. Default: the last
-   * good version that differs from the current spec.
+   * good version that differs from the current spec. Settings that were changed apart from a version stay.
+   * The result has the replaced spec in `previous`, and guards that came off in `rollout.warnings`.
    * @throws ERR_SKEIN_PRECONDITION without an earlier version, or without `to` straight after an automatic rollback;
    * ERR_SKEIN_INVALID_OPTION if `to` is not kept
    */

@@ -7,3 +7,14 @@ export const hiddenValue = '(hidden)'
 export function isPrivateLabel(name: string): boolean {
   return /^traefik\.http\.middlewares\.[^.]+\.(?:(?:basic|digest)auth\.users|headers\.customrequestheaders)\b/i.test(name)
 }
+
+/** Searches the whole answer, so that no new verb or field can hand out a spec with its values. */
+export function withoutValues(value: unknown, field?: string): unknown {
+  if (Array.isArray(value)) return value.map((item) => withoutValues(item))
+  if (typeof value !== 'object' || value === null || value instanceof Date || value instanceof Uint8Array) return value
+  const shown = (name: string, inner: unknown): unknown =>
+    field === 'env' || field === 'requestHeaders' || (field === 'task' && name === 'payload') || isPrivateLabel(name)
+      ? hiddenValue
+      : withoutValues(inner, name)
+  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, shown(name, inner)]))
+}

@@ -118,6 +118,18 @@ export interface KeptVersion {
   readonly verdict: 'good' | 'failed' | 'unproven'
   /** The service's `restartedVersion` at that time, or 0. */
   readonly restartedVersion: number
+  /** The version was replaced at level 6 or above, so the service's `lasting` has every such change since. */
+  readonly isTracked?: true
+}
+
+/** The last change of one setting apart from a version. A rollback to an earlier version keeps it. */
+export interface LastingChange {
+  /** See `spec-settings`. */
+  readonly path: readonly string[]
+  /** The service's spec version after the change. That version's spec has the value. */
+  readonly specVersion: number
+  /** The write added or removed ports of the tasks, and began this version only for that reason. */
+  readonly madeVersion?: true
 }
 
 /** @param kept Oldest first. */

@@ -16,7 +16,7 @@ import type { Dependency, PreDeploy } from './order.js'
 import type { FileAccess, PayloadRef } from './payload.js'
 import type { Port, ResolvedPort, TaskPort } from './port.js'
 import type { RebalanceRecord } from './rebalance.js'
-import type { KeptVersion, PortCheck, Rollout } from './rollout.js'
+import type { KeptVersion, LastingChange, PortCheck, Rollout } from './rollout.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from './rollout-policy.js'
 import type { Shortage } from './shortage.js'
 import type { SettingGroup } from './tenant.js'
@@ -259,7 +259,9 @@ export interface Service extends InNamespace {
   readonly rollout?: Rollout
   /** The versions that a rollback can restore, oldest first. */
   readonly kept?: readonly KeptVersion[]
-  /** The spec version during which the service was last scaled. A rollback to an earlier version keeps that scale. */
+  /** The settings that were changed apart from a version. Needs level 6. */
+  readonly lasting?: readonly LastingChange[]
+  /** The spec version during which the service was last scaled below level 6. A rollback to an earlier version keeps that scale. */
   readonly scaledVersion?: number
   /** The spec version that the leader saw run for `monitorMs` where no rollout records that. Needs level 5. */
   readonly provenVersion?: number

@@ -2,7 +2,7 @@
 import type { AnyVerb, Result } from '../../contract/control.js'
 import type { Node } from '../../contract/nodes.js'
 import { hasRole, type Principal } from '../../contract/principal.js'
-import { hiddenValue, isPrivateLabel } from '../../model/hidden.js'
+import { withoutValues } from '../../model/hidden.js'
 import { namespaceOf } from '../../model/namespace.js'
 import type { View } from '../../store/view.js'
 import { reservationsOf } from './present.js'
@@ -38,15 +38,4 @@ export function censorOf<V extends AnyVerb>(
 function nodeFor(view: View, namespace: string, node: Node): Node {
   const own = reservationsOf(view, node.id, (service) => namespaceOf(view.service(service) ?? { namespace: '' }) === namespace)
   return { ...node, ...own, load: undefined }
-}
-
-/** Searches the whole answer, so that no new verb or field can hand out a spec with its values. */
-export function withoutValues(value: unknown, field?: string): unknown {
-  if (Array.isArray(value)) return value.map((item) => withoutValues(item))
-  if (typeof value !== 'object' || value === null || value instanceof Date || value instanceof Uint8Array) return value
-  const shown = (name: string, inner: unknown): unknown =>
-    field === 'env' || field === 'requestHeaders' || (field === 'task' && name === 'payload') || isPrivateLabel(name)
-      ? hiddenValue
-      : withoutValues(inner, name)
-  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, shown(name, inner)]))
 }

@@ -5,6 +5,7 @@ import type { Rollout, Service } from '../../contract/service-state.js'
 import { openCanaryOf, periodOf, promotionAtMs } from '../../model/canary.js'
 import { secretsOfRoutes } from '../../model/http-route.js'
 import { isUnderWay, type Rollout as RolloutRecord, untriedReason } from '../../model/rollout.js'
+import { guardWarnings } from '../../model/route-guards.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
 import { isIdle, type Traffic } from '../../orchestrator/index.js'
 import type { View } from '../../store/view.js'
@@ -16,6 +17,7 @@ export function presentRollout(view: View, service: ServiceRecord, record: Rollo
   const isPending = isUnderWay(record) && spec !== undefined && record.reason === untriedReason && isIdle(view, service.id, spec)
   const phase = isPending ? 'pending' : record.phase
   const reason = [rollback?.failure ?? record.canary?.reason ?? '', record.reason].filter((text) => text !== '').join('; then ')
+  const warnings = rollback && record.startedAtMs >= service.updatedAtMs ? guardWarnings(service.previous, service.spec) : []
   const rollout: Rollout = {
     specVersion,
     phase,
@@ -28,6 +30,7 @@ export function presentRollout(view: View, service: ServiceRecord, record: Rollo
     reason,
     ...(failedTask !== undefined && { failedTask }),
     ...(rollback && { rollback: { from: rollback.from, to: rollback.to, isAutomatic: rollback.failure !== undefined } }),
+    ...(warnings.length > 0 && { warnings }),
     ...presentCanary(service, record),
     ...(isDismissed && { isDismissed }),
   }

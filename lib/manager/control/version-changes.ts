@@ -1,10 +1,13 @@
 /** The differences between a service's versions, in a form that every reader may see. Pure. */
+
 import type { ServiceVersion } from '../../contract/rollouts.js'
+import { changedFields } from '../../model/changed-fields.js'
+import { withoutValues } from '../../model/hidden.js'
+import { guardWarnings } from '../../model/route-guards.js'
 import type { Service, ServiceSpec } from '../../model/service.js'
 import type { FieldChange } from '../../model/service-plan.js'
-import { changedFields } from '../../orchestrator/index.js'
+import { restoredSpec } from '../../orchestrator/index.js'
 import type { View } from '../../store/view.js'
-import { withoutValues } from './censor.js'
 
 /** @param versions Newest first. */
 export function withChanges(view: View, service: Service, versions: readonly ServiceVersion[]): readonly ServiceVersion[] {
@@ -13,14 +16,18 @@ export function withChanges(view: View, service: Service, versions: readonly Ser
   const isNoScale = ({ path }: FieldChange): boolean => path !== 'mode.replicas'
   return versions.map((version, at) => {
     const before = versions[at + 1]
-    const keepsScale = (service.scaledVersion ?? 0) > version.specVersion
-    const onRollback = shownChanges(service.spec, specOf(version)).filter((change) => !keepsScale || isNoScale(change))
     return {
       ...version,
       ...(before && { changes: shownChanges(specOf(before), specOf(version)).filter(isNoScale) }),
-      ...(!version.isCurrent && { changesOnRollback: onRollback }),
+      ...(!version.isCurrent && onRollback(view, service, version.specVersion)),
     }
   })
+}
+
+function onRollback(view: View, service: Service, to: number): Pick<ServiceVersion, 'changesOnRollback' | 'warningsOnRollback'> {
+  const { spec } = restoredSpec(view, service, { to })
+  const warnings = guardWarnings(service.spec, spec)
+  return { changesOnRollback: shownChanges(service.spec, spec), ...(warnings.length > 0 && { warningsOnRollback: warnings }) }
 }
 
 /** Values come from the censored specs. A change that only the real specs show keeps its path and has no values. */

@@ -3,15 +3,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../base/errors.js'
 import { openCanaryOf } from '../../model/canary.js'
-import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { hasEnded, lastGood, type RollbackCause } from '../../model/rollout.js'
-import type { Service, ServiceSpec } from '../../model/service.js'
+import type { Service } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
-import { admitService } from '../../store/nouns/namespace/admit.js'
-import { countAfterWrite, keepingCount, withReplicas } from '../../store/nouns/service/autoscale.js'
-import { resolveIn } from '../../store/nouns/service/ops.js'
-import { claimPorts } from '../../store/nouns/service/published-ports.js'
 import type { View } from '../../store/view.js'
+import { differsInVersion, restoredSpec } from './restored-spec.js'
 
 /**
  * A rollback that an operator asks for. Without `to`, it restores the last good version that differs.
@@ -77,45 +73,15 @@ function defaultTarget(view: View, service: Service): number | undefined {
   }
   // A service that never had replicas has no good version to prefer.
   const wanted = lastGood(kept) === undefined ? 'unproven' : 'good'
-  return kept.findLast(
-    ({ specVersion, verdict }) => verdict === wanted && !isDeepStrictEqual(restoredSpec(view, service, specVersion), spec),
-  )?.specVersion
+  const numbers = kept.flatMap(({ specVersion, verdict }) => (verdict === wanted ? specVersion : []))
+  const changesSpec = (to: number): boolean => !isDeepStrictEqual(restoredSpec(view, service, { to }).spec, spec)
+  return numbers.findLast((to) => differsInVersion(view, service, to) && changesSpec(to)) ?? numbers.findLast(changesSpec)
 }
 
-/**
- * Checks what the store will check, because the leader would repeat a refused rollback forever.
- * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the version needs something that is gone, taken, closed or over a quota
- */
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the version needs something that is gone, taken, closed or over a quota */
 export function rollbackOp(view: View, service: Service, rollback: RollbackCause): Op {
-  const spec = keepingCount(service, restoredSpec(view, service, rollback.to))
-  const count = countAfterWrite(view, service, spec, { isNewVersion: true, atMs: 0 })
-  try {
-    const resolved = withReplicas(resolveIn(view, service.namespace, spec).resolved, count?.replicas)
-    admitService(view, { id: service.id, spec, resolved, isRescue: rollback.failure !== undefined })
-    claimPorts(view, service.id, resolved)
-  } catch (error) {
-    if (!(error instanceof SkeinError)) throw error
-    const words = `version ${rollback.to} of ${spec.name} cannot be restored: ${error.message}`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rollback' }, { cause: error })
-  }
-  return { op: 'service.update', id: service.id, spec, ifVersion: service.version, rollback }
-}
-
-/** The kept spec. If the service was scaled since, the present scale and its budget stay. */
-function restoredSpec(view: View, { id, spec, scaledVersion = 0 }: Service, specVersion: number): ServiceSpec {
-  const source = view.spec(id, specVersion)?.source ?? spec
-  if (scaledVersion <= specVersion) return source
-  const { mode: _mode, availability: _availability, autoscale: _autoscale, ...rest } = source
-  const { mode, availability, autoscale } = spec
-  const scaled = { ...rest, ...(mode && { mode }), ...(availability && { availability }), ...(autoscale && { autoscale }) }
-  return autoscale === undefined || isValid(scaled) ? scaled : source
-}
-
-/** The present `autoscale` may need a reservation or a port that the kept version lacks. */
-function isValid(spec: ServiceSpec): boolean {
-  try {
-    return resolveServiceSpec(spec) !== undefined
-  } catch {
-    return false
-  }
+  const { spec, refusal } = restoredSpec(view, service, rollback)
+  if (refusal === undefined) return { op: 'service.update', id: service.id, spec, ifVersion: service.version, rollback }
+  const words = `version ${rollback.to} of ${spec.name} cannot be restored: ${refusal.message}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rollback' }, { cause: refusal })
 }

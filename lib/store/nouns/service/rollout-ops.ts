@@ -1,4 +1,5 @@
 /** The operations on rollouts, and the earlier versions that a service keeps. Pure. */
+
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import { type CanaryRecord, openCanaryOf } from '../../../model/canary.js'
@@ -21,6 +22,7 @@ import { array, natural, number, object, oneOf, optional, string } from '../../.
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { specKey } from './keys.js'
+import { withLastingChanges } from './lasting-changes.js'
 import { verdictOnReplaced } from './version-verdict.js'
 
 const rolloutStep = object({
@@ -123,23 +125,31 @@ export function withRollout(
   cause?: RollbackCause,
   resolved?: ResolvedServiceSpec,
 ): Service {
-  const { tables, atMs } = draft
-  if (levelOf(tables.cluster) < 3 || !hasRollouts(next.spec)) return next
-  const { specVersion } = next
-  if (specVersion === was.specVersion)
-    return promotedIfDropped(
-      isDeepStrictEqual([was.spec.mode, was.spec.autoscale], [next.spec.mode, next.spec.autoscale])
-        ? next
-        : { ...next, scaledVersion: specVersion },
-      was,
-    )
+  const level = levelOf(draft.tables.cluster)
+  if (level < 3 || !hasRollouts(next.spec)) return next
+  const isSameVersion = next.specVersion === was.specVersion
+  const record = isSameVersion ? promotedIfDropped(next, was) : withNewVersion(draft, was, next, cause, resolved)
+  if (level >= 6) return withLastingChanges(draft.tables, was, record, cause, resolved)
+  const isScaled = isSameVersion && !isDeepStrictEqual([was.spec.mode, was.spec.autoscale], [next.spec.mode, next.spec.autoscale])
+  return isScaled ? { ...record, scaledVersion: next.specVersion } : record
+}
 
+function withNewVersion(
+  draft: Draft,
+  was: Service,
+  next: Service,
+  cause?: RollbackCause,
+  resolved?: ResolvedServiceSpec,
+): Service {
+  const { tables, atMs } = draft
+  const { specVersion } = next
+  const tracked = levelOf(tables.cluster) >= 6 && ({ isTracked: true } as const)
   const replaced = tables.spec(was.id, was.specVersion)
   draft.write({ kind: 'spec', key: specKey(was.id, was.specVersion), record: replaced && { ...replaced, source: was.spec } })
   const verdict = cause?.failure === undefined ? verdictOnReplaced(tables, was, atMs) : 'failed'
   const kept = newestVersions([
     ...(was.kept ?? []),
-    { specVersion: was.specVersion, replacedAtMs: atMs, verdict, restartedVersion: was.restartedVersion ?? 0 },
+    { specVersion: was.specVersion, replacedAtMs: atMs, verdict, restartedVersion: was.restartedVersion ?? 0, ...tracked },
   ])
   const counts = { done: 0, total: 0, failed: [], failedAgain: [] }
   const good = tables.spec(was.id, lastGood(kept)?.specVersion ?? 0)

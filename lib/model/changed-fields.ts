@@ -1,6 +1,6 @@
 /** Lists the fields in which two specs differ. Pure. */
 import { isDeepStrictEqual } from 'node:util'
-import type { FieldChange } from '../../model/service-plan.js'
+import type { FieldChange } from './service-plan.js'
 
 /** Objects are compared key by key, and lists as a whole. */
 export function changedFields(from: unknown, to: unknown, path = ''): readonly FieldChange[] {
