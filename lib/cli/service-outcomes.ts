@@ -1,6 +1,8 @@
 /** Prints what has become of changed services. */
+
 import type { ServiceOutcome } from '../contract/waiting.js'
 import { FailureInJson, jsonFailure } from './failure.js'
+import { reportRollback } from './rollback-report.js'
 import type { Session } from './session.js'
 
 /** A range can publish hundreds of ports. */
@@ -29,13 +31,10 @@ export function outcomeValues(outcomes: readonly ServiceOutcome[]): readonly obj
   })
 }
 
-/** Returns the error to throw. In JSON, first prints it together with `facts` and the outcome of each service. */
-export function failureWith(
-  { output, signal }: Session,
-  thrown: unknown,
-  outcomes: readonly ServiceOutcome[],
-  facts: object = {},
-): unknown {
+/** Reports rollbacks, and returns the error to throw. In JSON, first prints the error with `facts` and each service's outcome. */
+export function failureWith(session: Session, thrown: unknown, outcomes: readonly ServiceOutcome[], facts: object = {}): unknown {
+  const { output, signal } = session
+  for (const { service, state } of outcomes) if (state === 'rolled-back') reportRollback(session, service)
   if (output.options.format === 'table' || outcomes.length === 0) return thrown
   const error: unknown = signal.aborted ? signal.reason : thrown
   output.value({ ...jsonFailure(error), ...facts, services: outcomeValues(outcomes) }, '', '')

@@ -1,12 +1,16 @@
 /** Creates, updates and rolls back services for Docker's clients. Each write resolves with its warnings. */
+
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError } from '../base/errors.js'
 import type { Service } from '../contract/service-state.js'
+import { changedFields } from '../model/changed-fields.js'
 import { modeName } from '../model/mode.js'
 import type { ResolvedPort } from '../model/port.js'
 import { hasRollouts } from '../model/rollout-policy.js'
+import { guardWarnings } from '../model/route-guards.js'
 import type { ServiceSpec } from '../model/service.js'
+import { haveSameTemplate } from '../model/spec-settings.js'
 import { string, struct } from './decode.js'
 import { outOfSequence, rpcError } from './errors.js'
 import { hasPrevious } from './present-service.js'
@@ -61,13 +65,15 @@ export async function rollBackService(world: ApiWorld, request: ApiRequest): Pro
   const { id, spec, previous } = was
   if (previous === undefined || !hasPrevious(was))
     throw rpcError('FailedPrecondition', `service ${id} does not have a previous spec`)
-  const versionOf = ({ task, placement, restart }: ServiceSpec) => [task, placement, restart]
-  const isOtherVersion = hasRollouts(spec) && !isDeepStrictEqual(versionOf(previous), versionOf(spec))
+  const isOtherVersion = hasRollouts(spec) && !haveSameTemplate(previous, spec)
   const versions = isOtherVersion ? await services.versions(id, { ...request.call, changes: true }) : []
   const to = versions.find(({ changesOnRollback = [] }) => changesOnRollback.length > 0)?.specVersion
-  if (to === undefined) await services.replace(id, previous, was.version, { ...request.call, acceptMissingImage: true })
-  else await services.rollback(id, { ...request.call, to })
-  return []
+  const now =
+    to === undefined
+      ? await services.replace(id, previous, was.version, { ...request.call, acceptMissingImage: true })
+      : await services.rollback(id, { ...request.call, to })
+  const paths = changedFields(spec, now.spec).flatMap(({ path }) => (path === 'note' ? [] : path))
+  return [...(paths.length === 0 ? [] : [`the rollback changes ${paths.join(', ')}`]), ...guardWarnings(spec, now.spec)]
 }
 
 async function unchangedService({ cluster }: ApiWorld, { ref, query, call }: ApiRequest): Promise<Service> {

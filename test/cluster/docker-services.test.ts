@@ -4,10 +4,10 @@ import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import { connect } from '../../lib/index.js'
 import { filtered, startApi, type TestApi } from '../docker-api/support.js'
-import { freePorts } from '../support/ports.js'
+import { freePort, freePorts } from '../support/ports.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
-const peer = await startPeer(t, { name: 'm1', dir: freshDir(t), listen: '127.0.0.1:0' })
+const peer = await startPeer(t, { name: 'm1', dir: freshDir(t), listen: '127.0.0.1:0', httpPort: await freePort() })
 const api = await startApi(t, peer)
 const inspect = async (name: string, through: TestApi = api) => (await through.ask(`GET /services/${name}`)).body
 const tasksOf = async (filters: Record<string, string[]>) => (await api.ask(`GET /tasks?${filtered(filters)}`)).body
@@ -141,6 +141,26 @@ t.test("a process of skein's is scaled, forced, updated and rolled back as the d
   t.strictSame([await args(), (await inspect('proc')).PreviousSpec], [['sleep', '600'], undefined])
   t.match(JSON.stringify(await tasksOf({ service: ['proc'] })), 'task: non-zero exit (1)')
   t.hasStrict((await peer.services.get('proc')).spec, { priority: 2, update: policy })
+})
+
+t.test('a rollback restores the previous spec, also without a version, and warns of a guard', async (t) => {
+  const route = { host: 'undo.test' }
+  const { spec } = await peer.services.create({ name: 'undo', task: { command: ['a'] }, mode: { replicas: 0 }, routes: [route] })
+  for (const [command, paths] of [
+    ['a', 'routes'],
+    ['b', 'task.command, routes'],
+  ] as const) {
+    await peer.services.update('undo', () => ({
+      ...spec,
+      task: { command: [command] },
+      routes: [{ ...route, deny: ['10.0.0.1'] }],
+    }))
+    const { PreviousSpec } = await inspect('undo')
+    const { body } = await update('undo', () => undefined, '&rollback=previous')
+    t.strictSame(body.Warnings, [`the rollback changes ${paths}`, 'undo: the guard deny comes off route undo.test/'])
+    t.strictSame([(await inspect('undo')).Spec, (await peer.services.get('undo')).spec], [PreviousSpec, spec])
+  }
+  await peer.services.remove('undo')
 })
 
 t.test('a command that waits for an update hears of its rollback before it sees the old tasks as up to date', async (t) => {

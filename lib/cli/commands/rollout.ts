@@ -6,10 +6,10 @@ import type { ServiceVersion } from '../../contract/rollouts.js'
 import type { Canary, Service } from '../../contract/service-state.js'
 import { canaryDefaults } from '../../model/canary.js'
 import { trafficText } from '../../model/canary-traffic.js'
-import { dataSwitchWarnings } from '../../model/data-switch.js'
 import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, printable } from '../print.js'
+import { reportRollback } from '../rollback-report.js'
 import type { Session } from '../session.js'
 import { showWait, type WaitOptions, waitFor } from './service-wait.js'
 
@@ -36,10 +36,8 @@ export async function rollBack(
   options: WaitOptions & { readonly to?: number },
 ): Promise<ExitCode> {
   const { services } = await session.cluster()
-  const before = await services.get(ref, session.call)
   const service = await services.rollback(ref, { ...session.call, ...(options.to !== undefined && { to: options.to }) })
-  if (!session.output.options.quiet) session.output.say(`${service.name} returns to version ${service.rollout?.rollback?.to}`)
-  for (const text of dataSwitchWarnings(before.spec, service.spec)) session.output.say(`warning: ${text}`)
+  reportRollback(session, service)
   return waitFor(session, [service], options)
 }
 
@@ -64,7 +62,7 @@ async function promote(session: Session, ref: string, options: WaitOptions): Pro
 
 async function abort(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
   const service = await (await session.cluster()).services.abortRollout(ref, session.call)
-  if (!session.output.options.quiet) session.output.say(`${service.name} returns to version ${service.rollout?.rollback?.to}`)
+  reportRollback(session, service)
   return waitFor(session, [service], options)
 }
 

@@ -1,7 +1,11 @@
 /** `skein stack history` and `skein stack rollback`. */
+
 import type { StackRelease } from '../../contract/releases.js'
+import type { DeployResult, StackEvent } from '../../contract/stacks.js'
+import { stackLabel } from '../../model/stack-label.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, type Tone } from '../print.js'
+import { changeLines } from '../rollback-report.js'
 import type { Session } from '../session.js'
 import { showDeploy } from './stack-deploy.js'
 import { printPlan } from './stack-plan.js'
@@ -58,7 +62,21 @@ interface RollbackFlags {
 
 export async function rollBackStack(session: Session, stack: string, flags: RollbackFlags): Promise<ExitCode> {
   const { to, ifVersion, detach } = flags
-  const { stacks } = await session.cluster()
+  const { stacks, services } = await session.cluster()
   if (flags.plan) return printPlan(session, await stacks.planRollback(stack, { ...shownStackCall(session), to }), flags)
-  return await showDeploy(session, (call) => stacks.rollback(stack, { ...call, to, ifVersion, wait: !detach }))
+  const { items } = await services.list({ labels: { [stackLabel]: stack } }, session.call)
+  const report = (result: DeployResult): DeployResult => {
+    for (const { service } of session.output.options.quiet ? [] : result.services) {
+      const was = items.find(({ id }) => id === service.id) ?? service
+      for (const text of changeLines(was.spec, service.spec)) session.output.say(`${service.name}: ${text}`)
+    }
+    return result
+  }
+  return await showDeploy(session, async (call) => {
+    const onProgress = (event: StackEvent): void => {
+      if (event.type === 'failed') report(event.result)
+      call.onProgress?.(event)
+    }
+    return report(await stacks.rollback(stack, { ...call, onProgress, to, ifVersion, wait: !detach }))
+  })
 }

@@ -1,10 +1,12 @@
 /** `stacks.rollback` and its plan. A rollback is a deploy that prunes, with an earlier release in place of the files. */
+
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Stack } from '../../compose/loaded-stack.js'
 import { invalidOption } from '../../contract/call-options.js'
 import type { RollbackTarget } from '../../contract/releases.js'
 import type { DeployResult, RollbackPlanOptions, StackEvent, StackPlan, StackRollbackOptions } from '../../contract/stacks.js'
 import { dataSwitchWarnings } from '../../model/data-switch.js'
+import { guardWarnings } from '../../model/route-guards.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { stackLabel } from '../../model/stack-label.js'
 import { Workflow, type WorkflowWorld } from '../workflow.js'
@@ -55,6 +57,7 @@ async function restoredStack(
   const scaled = new Set(target.scaled)
   const specs = target.specs.map((spec) => keepingOperatorsChoices(spec, present.get(spec.name), scaled.has(spec.name)))
   for (const text of specs.flatMap((spec) => dataSwitchWarnings(present.get(spec.name), spec))) flow.warn('files', text)
+  for (const text of specs.flatMap((spec) => guardWarnings(present.get(spec.name), spec))) flow.warn('rollout', text)
   const nothingElse = { builds: [], secrets: [], configs: [], networks: [], leftOut: [], notHonoured: [], warnings: [] }
   return { stack: { name, file: `release ${target.number}`, services: specs, ...nothingElse }, target }
 }

@@ -21,14 +21,17 @@ export function routeUrls(routes: readonly Route[], ports: HttpPorts = { http: 8
 }
 
 export function versionRow(version: ServiceVersion): VersionRow {
-  const { specVersion, verdict: state = 'current', changes, changesOnRollback } = version
+  const { specVersion, verdict: state = 'current', changes, changesOnRollback, warningsOnRollback = [] } = version
   return {
     version: specVersion,
     state,
     tone: state === 'current' ? 'busy' : (tones[state] ?? 'off'),
     replacedAtMs: version.replacedAt?.getTime(),
     changes: changes?.map(changeText),
-    changesOnRollback: changesOnRollback?.map(changeText),
+    changesOnRollback: changesOnRollback && [
+      ...warningsOnRollback.map((text) => `warning: ${text}`),
+      ...changesOnRollback.map(changeText),
+    ],
   }
 }
 

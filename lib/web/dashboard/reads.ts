@@ -1,10 +1,13 @@
 /** What a page asks for once, beside the tables that it follows. Variables and secrets are never copied. */
+
 import { unescape as unescaped } from 'node:querystring'
 import { isOneOf } from '../../base/errors.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { Service } from '../../contract/service-state.js'
+import { changedFields } from '../../model/changed-fields.js'
 import type { HttpPorts } from '../../model/http-route.js'
 import { qualifiedName } from '../../model/namespace.js'
+import { guardWarnings } from '../../model/route-guards.js'
 import { stackLabel } from '../../model/stack-label.js'
 import { stackOf } from './actions.js'
 import { drainLines, releaseRow, routeUrls, runRow, versionRow } from './detail-rows.js'
@@ -49,8 +52,12 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
     const { stacks, name } = stackOf(cluster, ref)
     const { create, update, remove } = await stacks.planRollback(name, { to: Number(query.get('to')), signal })
     return [
+      ...update.flatMap(({ current, spec }) => guardWarnings(current.spec, spec)).map((text) => ({ tone: 'bad', text }) as const),
       ...remove.map(({ name }) => ({ tone: 'bad', text: `${name} is removed` }) as const),
-      ...update.map(({ spec }) => ({ tone: 'busy', text: `${spec.name} is updated` }) as const),
+      ...update.map(({ current, spec }) => {
+        const paths = changedFields(current.spec, spec).map(({ path }) => path)
+        return { tone: 'busy', text: `${spec.name} is updated: ${paths.join(', ')}` } as const
+      }),
       ...create.map(({ name }) => ({ tone: 'busy', text: `${name} is created` }) as const),
     ]
   },
