@@ -77,7 +77,7 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
     case 'move':
     case 'restore-copy': {
       const { output, followUp } = await (change.kind === 'move'
-        ? moveData(operator, change.service)
+        ? moveData(operator, change.service, scene)
         : restoreCopy(operator, scene))
       expectSuccess(output, scene)
       return followUp

@@ -15,7 +15,7 @@ export async function playFault(operator: Operator, fault: Fault, scene: Scene):
   const outage = (): Promise<void> => sleep(('seconds' in fault ? fault.seconds : 0) * 1_000)
   if (fault.kind === 'registry-away') {
     const repaired = judge.disturb('registry')
-    await site.withoutRegistry(outage())
+    await site.registryOutages.during(outage)
     story.tell('  the registry is back')
     return repaired()
   }

@@ -13,7 +13,11 @@ export interface Transferred {
   followUp(): Promise<void>
 }
 
-export async function moveData(operator: Operator, service: 'db' | 'cache'): Promise<Transferred> {
+export async function moveData(
+  operator: Operator,
+  service: 'db' | 'cache',
+  { losesDisk }: { readonly losesDisk: boolean },
+): Promise<Transferred> {
   const { judge } = operator
   const errand = service === 'db' ? 'order' : 'cart'
   const { homes, targets } = judge.data
@@ -23,7 +27,8 @@ export async function moveData(operator: Operator, service: 'db' | 'cache'): Pro
   const output = await operator.skein(['volume', 'move', service === 'db' ? database : `${shopDir}/data`, '--to', to])
   if (output.code === 0) {
     repaired()
-    await operator.waitUntil(`${service} runs on ${to}`, () => (homes[errand] === to ? undefined : 'it does not'))
+    // The receiver may be destroyed before the judge has seen the task there. The data then starts on another host.
+    if (!losesDisk) await operator.waitUntil(`${service} runs on ${to}`, () => (homes[errand] === to ? undefined : 'it does not'))
   }
   const followUp = async (): Promise<void> => {
     await tidyUp(operator)

@@ -9,6 +9,7 @@ import { type HostName, hostNames } from '../steps.js'
 import { Daemon } from './daemon.js'
 import { Host } from './host.js'
 import { serveNoNames } from './name-server.js'
+import { Outages } from './outages.js'
 import { installSoftware } from './software.js'
 
 export interface SiteOptions {
@@ -25,8 +26,8 @@ const registryAddress = `${labAddress}:5000`
 
 export class Site {
   readonly hosts: readonly Host[]
+  readonly registryOutages = new Outages({ start: () => this.#startRegistry(), stop: () => this.#registry.stop() })
   readonly #registry: Daemon
-  #registryStops = 0
 
   constructor({ lab, engineDir, archive, asRoot }: SiteOptions) {
     const software = '/run/lab/software'
@@ -60,18 +61,12 @@ export class Site {
     mkdirSync('/run/lab/images')
     const images = this.#startRegistry().then(() => publishImages(registryAddress, '/run/lab/images'))
     await Promise.all([images, ...this.hosts.map((host) => host.switchOn())])
-    return await images
+    const { release } = await images
+    return { release: (name, behaviour) => this.registryOutages.between(() => release(name, behaviour)) }
   }
 
   host(name: HostName): Host {
     return this.hosts[hostNames.indexOf(name)] as Host
-  }
-
-  /** Stops the registry until `outage` has resolved, and until the end of other outages. */
-  async withoutRegistry(outage: Promise<unknown>): Promise<void> {
-    this.#registryStops++
-    await Promise.all([this.#registry.stop(), outage])
-    if (--this.#registryStops === 0) await this.#startRegistry()
   }
 
   async #startRegistry(): Promise<void> {

@@ -1,0 +1,26 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import t from 'tap'
+import { Outages } from './site/outages.js'
+
+t.test('a push and two outages never overlap a stop or a start, whenever each begins', async (t) => {
+  const after = async (turns: number) => {
+    for (let left = turns; left > 0; left--) await turn()
+  }
+  const faults: string[] = []
+  for (let pushAt = 0; pushAt < 12; pushAt++)
+    for (let secondAt = 0; secondAt < 12; secondAt++) {
+      let state = 'up'
+      const change = (from: string, to: string) => async () => {
+        if (state !== from) faults.push(`${pushAt} ${secondAt}: ${state}, not ${from}`)
+        state = 'busy'
+        await after(2)
+        state = to
+      }
+      const outages = new Outages({ start: change('down', 'up'), stop: change('up', 'down') })
+      const away = () => outages.during(turn)
+      const push = () => outages.between(change('up', 'up'))
+      await Promise.all([after(pushAt).then(push), after(1).then(away), after(secondAt).then(away)])
+      await push()
+    }
+  t.same(faults, [])
+})
