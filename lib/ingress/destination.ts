@@ -15,6 +15,8 @@ export interface Destination extends Choice {
   readonly carries?: Carries
   /** Connect to this task only, by id. */
   readonly task?: string | undefined
+  /** The request has been dialled and counted before. */
+  readonly isRepeat?: boolean
   /** Offers an idle connection from an earlier `dial` to the chosen task. */
   reuse?(task: string): Duplex | undefined
 }

@@ -67,7 +67,7 @@ export class Dialer {
    */
   async dial(to: Destination, client?: { readonly destroyed: boolean }): Promise<Connected> {
     const { catalog, counters, sleepers } = this.#world
-    this.traffic.arrived(to.service)
+    if (!to.isRepeat) this.traffic.arrived(to.service)
     if (this.holds.has(to.service)) {
       counters.add('held')
       await this.holds.wait(to.service, holdMsMax)
@@ -91,7 +91,7 @@ export class Dialer {
       }
       try {
         const stream = to.reuse?.(task.id) ?? (await this.#openCounted(task, to))
-        this.traffic.arrived(task.id)
+        if (!to.isRepeat || task.id !== to.prefer) this.traffic.arrived(task.id)
         if (wakeMs !== undefined) sleepers.release(to.service)
         return { task: task.id, stream }
       } catch (error) {

@@ -5,6 +5,7 @@ import type { Destination } from '../../destination.js'
 import type { Passage, ProxyContext } from '../context.js'
 import type { Connected } from '../dialer.js'
 import { splice } from '../splice.js'
+import { BodyCopy, type CopyBudget } from './body-copy.js'
 import type { IdlePool } from './idle-pool.js'
 import {
   endToEndHeaders,
@@ -16,14 +17,15 @@ import {
   requestTrailers,
   wantsUpgrade,
 } from './messages.js'
-import type { Receiver, Sender, Sending } from './upstream/sender.js'
+import type { Failure, Receiver, Sender, Sending } from './upstream/sender.js'
 import { sendWithH2c } from './upstream/with-h2c.js'
 import { sendWithNode } from './upstream/with-node.js'
 import { sendWithUndici } from './upstream/with-undici.js'
 import type { Visit } from './visit.js'
 
-export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'counters' | 'catalog' | 'passages'> {
+export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'balancer' | 'counters' | 'catalog' | 'passages'> {
   readonly pool: IdlePool
+  readonly copies: CopyBudget
 }
 
 /** What the exchange needs of the request's route. */
@@ -46,6 +48,11 @@ const senders = { undici: sendWithUndici, node: sendWithNode, h2c: sendWithH2c }
 const continueMs = 1_000
 /** Interim responses have no backpressure. Without a bound they would pile up here for a client that does not read. */
 const interimBytesMax = 256 * 1024
+/**
+ * A refusal mostly concerns one connection, so the same task is asked again. That keeps sticky clients and a canary's share.
+ * After `ofTask` refusals the task is avoided for `avoidMs`, and after `inAll` the request fails.
+ */
+const refusals = { ofTask: 3, inAll: 5, avoidMs: 100 }
 
 export class Exchange implements Receiver {
   readonly #world: ExchangeWorld
@@ -60,6 +67,11 @@ export class Exchange implements Receiver {
   /** The pool's name for connections of this sender to this port. */
   #kind = ''
   #sending: Sending | undefined
+  /** Only HTTP/2 can refuse a request unread. */
+  readonly #copy: BodyCopy | undefined
+  /** The task of each refusal. */
+  readonly #refusedBy: string[] = []
+  #hasSent = false
   #interimBytes = 0
   #isReused = false
   #isPaused = false
@@ -71,6 +83,7 @@ export class Exchange implements Receiver {
     this.#world = world
     this.#visit = visit
     this.#forwarded = forwarded
+    this.#copy = forwarded.h2c ? new BodyCopy(world.copies) : undefined
     this.#passage = { socket: visit.downstream.carrier, carries: 'http', service: world.catalog.service(forwarded.to.service) }
   }
 
@@ -99,6 +112,7 @@ export class Exchange implements Receiver {
   onHead(status: number, message: string | undefined, headers: readonly string[]): void {
     const visit = this.#visit
     clearTimeout(this.#responseTimer)
+    this.#copy?.drop()
     if (this.#isOver) return
     // The proxy offered no other transfer coding. Without its header, the client would take the coded bytes for the content.
     if (!/^(?:chunked|identity)?$/i.test(headerOf(headers, 'transfer-encoding') ?? '')) {
@@ -156,17 +170,39 @@ export class Exchange implements Receiver {
     this.#sending = undefined
   }
 
-  onError(error: Error, kind: 'closed' | 'broken' | 'unsupported'): void {
+  onError(error: Error, kind: Failure): void {
     const { isAnswered, isGrpc, downstream } = this.#visit
     const { h2c } = this.#forwarded
     if (this.#isOver) return
     const hint = h2c ? (isAnswered ? '' : '; does the task speak h2c?') : isGrpc ? '; gRPC needs a route with h2c' : ''
     // The task may have closed the kept connection just now. Only a request without effects can be sent again.
     const isRepeatable = !isAnswered && isSafe(downstream.head) && downstream.body === undefined
-    if (isRepeatable && (kind === 'unsupported' || (kind === 'closed' && this.#isReused))) {
+    if (kind === 'refused') this.#onRefusal()
+    else if (isRepeatable && (kind === 'unsupported' || (kind === 'closed' && this.#isReused))) {
       this.#connected?.stream.destroy()
       void this.#attempt(h2c && !wantsUpgrade(downstream.head) ? 'h2c' : 'node', 'new')
     } else this.#fail(502, messageOf(error) + hint)
+  }
+
+  #onRefusal(): void {
+    const { balancer, dialer, counters } = this.#world
+    const visit = this.#visit
+    const { task, stream } = this.#connected as Connected
+    const attempts = this.#refusedBy.push(task)
+    visit.isRefused = true
+    counters.add('refused_streams')
+    // This is as bad as a refused connection. A canary that refuses everything would otherwise pass for a quiet canary.
+    if (this.#refusedBy.filter((each) => each === task).length === refusals.ofTask) {
+      balancer.avoid(task, performance.now() + refusals.avoidMs)
+      dialer.canaries.refused(task)
+    }
+    if (attempts >= refusals.inAll) this.#fail(502, `the request was refused unread ${attempts} times`)
+    else {
+      visit.downstream.body?.unpipe().pause()
+      this.#sending = undefined
+      stream.destroy()
+      void this.#attempt('h2c', 'new')
+    }
   }
 
   async #attempt(sender: keyof typeof senders, connection: 'pooled' | 'new'): Promise<void> {
@@ -183,46 +219,58 @@ export class Exchange implements Receiver {
       return stream
     }
     try {
-      const { client, preferredTask: prefer, balance = this.#forwarded.to.balance } = visit
-      const source = client.address
+      const { client, preferredTask, balance = this.#forwarded.to.balance } = visit
+      const [source, prefer, isRepeat] = [client.address, this.#refusedBy.at(-1) ?? preferredTask, visit.isDialled]
       visit.isDialled = true
-      this.#connected = await dialer.dial({ service, port, balance, source, prefer, reuse, carries: 'http' }, carrier)
+      this.#connected = await dialer.dial({ service, port, balance, source, prefer, reuse, isRepeat, carries: 'http' }, carrier)
     } catch (error) {
       return this.#fail(503, messageOf(error))
     }
     if (this.#isOver) return void this.#connected.stream.destroy()
+    if (this.#hasSent && body !== undefined && this.#copy?.bytes === undefined)
+      return this.#fail(502, 'the task refused the request, whose body is too large to send again')
+    visit.isRefused = false
     try {
       this.#sending = senders[sender](this.#connected.stream, visit, this)
     } catch (error) {
       return this.onError(error as Error, 'closed')
     }
-    if (expectsContinue(head)) this.#continueTimer = setTimeout(() => this.#continue(), continueMs)
+    if (this.#sending === undefined) return this.#onRefusal()
+    if (expectsContinue(head) && !this.#hasSent) this.#continueTimer = setTimeout(() => this.#continue(), continueMs)
     if (body === undefined) this.#awaitResponse()
     else this.#sendBody(body, this.#sending)
+    this.#hasSent = true
   }
 
   #sendBody(body: Readable, sending: Sending): void {
-    const { downstream } = this.#visit
+    if (!this.#hasSent) this.#watchBody(body)
+    else if (this.#copy?.bytes?.length) sending.body?.write(this.#copy.bytes)
+    // An empty body of HTTP/2 ends without a reader, perhaps while the connection to the task was made.
+    if (body.readableEnded) this.#endBody()
+    else if (sending.body !== undefined) body.pipe(sending.body, { end: false })
+  }
+
+  #watchBody(body: Readable): void {
     const { bodyBytesMax = Number.POSITIVE_INFINITY } = this.#forwarded
     let sizeBytes = 0
+    body.on('end', () => this.#endBody())
     body.on('data', (chunk: Buffer) => {
       sizeBytes += chunk.length
+      this.#copy?.add(chunk)
       if (sizeBytes > bodyBytesMax) this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
     })
-    const end = (): void => {
-      // Node also ends the body of a stream that was reset. The task must not take that body for complete.
-      if (downstream.carrier.destroyed || this.#isOver) return
-      try {
-        sending.endBody?.(requestTrailers(downstream.trailers()))
-      } catch (error) {
-        this.#fail(502, messageOf(error)) // HTTP/2 allows trailers that Node refuses to write
-      }
-      this.#awaitResponse()
+  }
+
+  #endBody(): void {
+    const { downstream } = this.#visit
+    // Node also ends the body of a stream that was reset. The task must not take that body for complete.
+    if (downstream.carrier.destroyed || this.#isOver) return
+    try {
+      this.#sending?.endBody?.(requestTrailers(downstream.trailers()))
+    } catch (error) {
+      this.#fail(502, messageOf(error)) // HTTP/2 allows trailers that Node refuses to write
     }
-    // An empty body of HTTP/2 ends without a reader, perhaps while the connection to the task was made.
-    if (body.readableEnded) end()
-    else body.on('end', end)
-    if (sending.body !== undefined) body.pipe(sending.body, { end: false })
+    this.#awaitResponse()
   }
 
   #awaitResponse(): void {
@@ -268,6 +316,7 @@ export class Exchange implements Receiver {
   }
 
   #end(): void {
+    this.#copy?.drop()
     clearTimeout(this.#continueTimer)
     clearTimeout(this.#responseTimer)
     this.#isOver = true

@@ -50,7 +50,7 @@ export class HttpRoutes implements ProxyPart {
   constructor(context: ProxyContext, trace: RequestTrace) {
     this.#trace = trace
     this.#context = context
-    this.#exchanges = { ...context, pool: new IdlePool(context) }
+    this.#exchanges = { ...context, pool: new IdlePool(context), copies: { usedBytes: 0 } }
   }
 
   refresh(): void {
@@ -184,7 +184,7 @@ export class HttpRoutes implements ProxyPart {
     traffic.ended(visit.service, visit)
     if (visit.task === undefined) return
     traffic.ended(visit.task, visit)
-    canaries.answered(visit.task, visit)
+    if (!visit.isRefused) canaries.answered(visit.task, visit)
   }
 
   /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */

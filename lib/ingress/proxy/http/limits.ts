@@ -12,6 +12,11 @@ export const httpLimits = {
   /** Streams that a client may reset at once, and then each second. A reset frees the stream, so `streams` does not bound them. */
   resets: 500,
   resetsPerSecond: 100,
+  /** The copy of one body, for a task that refuses the stream. Flow control lets little more go out before a refusal arrives. */
+  copyBytes: 1024 * 1024,
+  /** All copies together. Each may have `ownCopyBytes` besides, so that large uploads cannot take the room of small calls. */
+  allCopiesBytes: 64 * 1024 * 1024,
+  ownCopyBytes: 16 * 1024,
   handshakeMs: 10_000,
   headMs: 30_000,
   /** Longer than the 60 s after which load balancers and most clients close an idle connection themselves. */

@@ -74,6 +74,8 @@ export class Visit implements Outcome {
   grpcStatus: number | undefined
   /** The proxy has begun to look for a task. */
   isDialled = false
+  /** The last task that got the request has refused it unread. */
+  isRefused = false
   isAnswered = false
   /** The task has failed after the head of its response. */
   isBrokenOff = false

@@ -2,6 +2,12 @@
 import type { Duplex, Writable } from 'node:stream'
 import type { Visit } from '../visit.js'
 
+/**
+ * `refused`: the task has certainly not handled the request. `closed`: the connection ended before a response. `unsupported`:
+ * `node:http` can read this response.
+ */
+export type Failure = 'refused' | 'closed' | 'broken' | 'unsupported'
+
 /** Headers and trailers are names and values in turn. */
 export interface Receiver {
   onInterim(status: number, message: string, headers: readonly string[]): void
@@ -12,8 +18,7 @@ export interface Receiver {
   onUpgrade(message: string, headers: string[], rest: Buffer): void
   /** The connection can take another request. */
   onIdle(): void
-  /** `closed`: no response was seen. `unsupported`: `node:http` can read this response. */
-  onError(error: Error, kind: 'closed' | 'broken' | 'unsupported'): void
+  onError(error: Error, kind: Failure): void
 }
 
 export interface Sending {
@@ -23,4 +28,5 @@ export interface Sending {
   resume(): void
 }
 
-export type Sender = (connection: Duplex, visit: Visit, receiver: Receiver) => Sending
+/** Returns undefined if the connection is closing, and nothing was sent. */
+export type Sender = (connection: Duplex, visit: Visit, receiver: Receiver) => Sending | undefined

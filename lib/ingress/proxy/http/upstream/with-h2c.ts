@@ -2,13 +2,13 @@
  * Sends a request over HTTP/2 without TLS. A connection carries one stream at a time, so the balancer, the pool and the drain count
  * these requests as they count all others.
  */
-import { type ClientHttp2Session, connect, constants, type OutgoingHttpHeaders } from 'node:http2'
+import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type OutgoingHttpHeaders } from 'node:http2'
 import type { Duplex } from 'node:stream'
 import { discard, ignore } from '../../splice.js'
 import { fieldsOf, listOf } from '../http2-fields.js'
 import { httpLimits } from '../limits.js'
 import { expectsContinue } from '../messages.js'
-import type { Sender } from './sender.js'
+import type { Failure, Sender } from './sender.js'
 
 /** Unread bytes of a response. */
 const windowBytes = 256 * 1024
@@ -17,6 +17,7 @@ const sessions = new WeakMap<Duplex, ClientHttp2Session>()
 
 export const sendWithH2c: Sender = (connection, { method, path, headers, downstream }, receiver) => {
   const session = sessions.get(connection) ?? sessionOn(connection)
+  if (session.closed || session.destroyed) return undefined
   const { head, body } = downstream
   const { host, ...fields } = fieldsOf(headers)
   Object.assign(fields, { ':method': method, ':path': path, ':scheme': 'http', ':authority': host || 'task' })
@@ -29,8 +30,13 @@ export const sendWithH2c: Sender = (connection, { method, path, headers, downstr
   let isComplete = false
   /** Node counts the unsent rest of a body against the session's memory for good. */
   let isSent = body === undefined
+  let hasFailed = false
+  const failure = watchFailure(session, stream)
+  // Only once: by the time of a second report, the receiver may have sent the request again.
   const fail = (error: Error): void => {
-    if (!isComplete) receiver.onError(error, 'closed')
+    if (isComplete || hasFailed) return
+    hasFailed = true
+    receiver.onError(error, failure())
   }
   const cut = (): void => fail(new Error(`the task ended the stream early, with code ${stream.rstCode}`))
   // Node would discard what a closed stream has buffered for a slow client.
@@ -70,6 +76,26 @@ export const sendWithH2c: Sender = (connection, { method, path, headers, downstr
       stream.end()
     },
     resume: () => stream.resume(),
+  }
+}
+
+/** Returns a function that tells how the stream has failed. RFC 9113 §8.7 names the two ways to refuse a stream unread. */
+function watchFailure(session: ClientHttp2Session, stream: ClientHttp2Stream): () => Failure {
+  let goaway: { readonly code: number; readonly lastId: number } | undefined
+  let hasAnswer = false
+  const onGoaway = (code: number, lastId: number): unknown => (goaway = { code, lastId })
+  const onAnswer = (): unknown => (hasAnswer = true)
+  session.on('goaway', onGoaway)
+  stream
+    .on('headers', onAnswer)
+    .on('response', onAnswer)
+    .on('close', () => session.off('goaway', onGoaway))
+  return () => {
+    if (hasAnswer) return 'broken'
+    if (stream.id === undefined || (goaway !== undefined && stream.id > goaway.lastId)) return 'refused'
+    // Node gives the code of a GOAWAY to all open streams, also to those that the task has accepted.
+    if (stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && goaway?.code !== stream.rstCode) return 'refused'
+    return (session.closed || session.destroyed) && goaway?.lastId !== stream.id ? 'closed' : 'broken'
   }
 }
 
