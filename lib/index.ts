@@ -205,6 +205,7 @@ export type {
   BasicAuth,
   Compression,
   ForwardAuth,
+  RateLimit,
   RouteCors,
   RouteOptions,
   RouteTimeouts,

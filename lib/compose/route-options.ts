@@ -1,12 +1,15 @@
 /** Reads the options of a route in `x-skein-routes`. */
 import type { RouteOptions } from '../model/route-options.js'
-import { type Field, readDuration, readFlag, readMemory, readPairs, readText } from './fields.js'
+import { type Field, readCount, readDuration, readFlag, readMemory, readPairs, readText, wrong } from './fields.js'
 import { type Findings, refuse } from './notes.js'
+import { parseRate, rateWords } from './rate.js'
 import { choiceOf, fieldAt, mapOf, oneOrListOf, type Reader } from './readers.js'
 import { isNothing } from './source.js'
 
 const readWords = oneOrListOf(readText)
 const readHeaders: Reader<unknown> = (field, findings) => readPairs(field, () => '', findings)
+const readRate: Reader<unknown> = (field, findings) =>
+  (field.source.kind === 'scalar' && parseRate(field.source.text)) || wrong(field, rateWords, findings)
 
 /** The keys whose field is not the key in camel case. */
 const fieldOfKey: Readonly<Record<string, string>> = {
@@ -14,6 +17,7 @@ const fieldOfKey: Readonly<Record<string, string>> = {
   min_size: 'minBytes',
   response: 'responseMs',
   idle: 'idleMs',
+  period: 'periodMs',
   max_body: 'bodyBytesMax',
 }
 
@@ -34,6 +38,7 @@ export function routeOptionReaders(readSecret: Reader<string>) {
       credentials: readFlag,
       max_age: readDuration,
     }),
+    rate_limit: shortOr(readRate, { requests: readCount, period: readDuration, burst: readCount }),
     basic_auth: shortOr((field, findings) => named('secret', readSecret(field, findings)), {
       secret: readSecret,
       realm: readText,
@@ -81,7 +86,7 @@ export function keysOf(route: object): object {
 /** Elsewhere a key without a value counts as absent. Here a slip of the indentation would open the route. */
 export function refuseEmptyGuards(field: Field, findings: Findings): void {
   for (const { key, value } of field.source.kind === 'map' ? field.source.entries : [])
-    if (['allow', 'deny', 'basic_auth', 'forward_auth'].includes(key) && isNothing(value))
+    if (['allow', 'deny', 'rate_limit', 'basic_auth', 'forward_auth'].includes(key) && isNothing(value))
       refuse(fieldAt(field, key), 'has no value; give one, or remove the key to open the route', findings)
 }
 

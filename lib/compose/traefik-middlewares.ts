@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError } from '../base/errors.js'
 import { readUsers } from '../model/htpasswd.js'
 import { routeOptionFields } from '../model/route-option-fields.js'
-import { isGuarded, type RouteOptions } from '../model/route-options.js'
+import { isRestricted, type RouteOptions } from '../model/route-options.js'
 import { schemaOf } from '../model/spec-field.js'
 import { check } from '../model/validate.js'
 import { namespaceLabel } from './deploy-plan.js'
@@ -108,7 +108,7 @@ export class Middlewares {
     const fault = faultOf(options)
     if (fault !== undefined) {
       // Such a guard may be valid for a Traefik that runs in the stack, so it costs only the routes.
-      if (!isGuarded(options)) refuse(([...labels.values()] as [Label])[0].place, fault, this.#findings)
+      if (!isRestricted(options)) refuse(([...labels.values()] as [Label])[0].place, fault, this.#findings)
       return unusable(`the middleware ${name} cannot be used (${fault})`)
     }
     for (const label of settings.unread.values()) report(label.place, 'routes do not use this Traefik label', this.#findings)
@@ -156,7 +156,7 @@ export function faultOf(options: RouteOptions): string | undefined {
 export function combined<Options extends RouteOptions>(first: Options, second: Options): Options | undefined {
   const differs = (name: keyof RouteOptions): boolean =>
     first[name] !== undefined && second[name] !== undefined && !isDeepStrictEqual(first[name], second[name])
-  if ((['allow', 'basicAuth', 'forwardAuth'] as const).some(differs)) return undefined
+  if ((['allow', 'rateLimit', 'basicAuth', 'forwardAuth'] as const).some(differs)) return undefined
   const headers = defined({
     requestHeaders: unlessEmpty({ ...first.requestHeaders, ...second.requestHeaders }),
     // A response passes the middlewares in reverse order.

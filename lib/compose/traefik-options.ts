@@ -1,6 +1,7 @@
 /** Turns one of Traefik's middlewares, or the sticky cookie of its services, into options of a route. Pure. */
 import { framingHeader } from '../model/route-option-fields.js'
 import type { RouteOptions } from '../model/route-options.js'
+import { parseDurationMs } from './duration.js'
 import { defined, unlessEmpty } from './readers.js'
 import { isOff, itemsOf, type Label, type Labels } from './traefik-labels.js'
 
@@ -89,6 +90,7 @@ export const middlewareKinds: Readonly<Record<string, Kind>> = {
   retry: { read: () => ({}), harmless: anything },
   ipallowlist: addressList,
   ipwhitelist: addressList,
+  ratelimit: { read: rateLimitOf, harmless: /^$/ },
   compress: {
     read(settings) {
       const given = defined({
@@ -131,6 +133,14 @@ export const middlewareKinds: Readonly<Record<string, Kind>> = {
     harmless:
       /^(?:addauthcookiestoresponse|headerfield|maxbodysize|maxresponsebodysize|preservelocationheader|tls\.insecureskipverify)$/,
   },
+}
+
+/** With Traefik's defaults: no limit without an average, and a burst of 1. A malformed value becomes NaN, which the model refuses. */
+function rateLimitOf(settings: Settings): RouteOptions {
+  const [requests, burst] = [Number(settings.text('average') ?? 0), Number(settings.text('burst') ?? 1)]
+  const period = settings.text('period') ?? '1s'
+  const periodMs = parseDurationMs(/^\d+$/.test(period) ? `${period}s` : period) ?? Number.NaN
+  return requests === 0 ? {} : { rateLimit: { requests, periodMs: periodMs === 0 ? 1_000 : periodMs, burst: Math.max(burst, 1) } }
 }
 
 function securityHeaders(settings: Settings): Readonly<Record<string, string>> {

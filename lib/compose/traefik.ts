@@ -1,6 +1,6 @@
 /** Turns Traefik's routers into routes. A router that is not plainly public gives none. Labels without effect are reported. */
 import { hostPatterns, isBelow, pathForm, type Route, routeKey, sharesHost } from '../model/http-route.js'
-import { isGuarded, type RouteOptions } from '../model/route-options.js'
+import { isRestricted, type RouteOptions } from '../model/route-options.js'
 import { OverBudget } from './budget.js'
 import type { Place } from './note.js'
 import { type Findings, noFindings, refuse, report, warn, withhold } from './notes.js'
@@ -83,7 +83,7 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
     if (restriction === undefined) continue
     // If a guarded route is not made, no wider route may take its requests.
     const own = new Set(routes.map(routeKey))
-    const closed = [...restriction.guarded, ...all.filter((route) => own.has(routeKey(route)) && isGuarded(route))]
+    const closed = [...restriction.guarded, ...all.filter((route) => own.has(routeKey(route)) && isRestricted(route))]
     const covering = all.filter((route) => closed.some((guarded) => covers(route, guarded)))
     const keys = [...new Set([...routes, ...covering].map(routeKey))]
     for (const key of keys) withheld.add(key)
@@ -116,7 +116,7 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
   const { labels, findings, count } = reading
   const middlewares = reading.used(name)
   const options = optionsOf(reading, name)
-  const hasGuard = middlewares.some((each) => isGuarded(each.options))
+  const hasGuard = middlewares.some((each) => isRestricted(each.options))
   const rule = labels.get(`${name}.rule`)
   const matches = rule && parseRule(rule.value, (routes) => count(routes, rule.place))
   const port = portOf(labels, name)
@@ -139,10 +139,10 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
   const requests = matches ?? [{ path: anyPath }]
   const why = [
     stripped === undefined && 'a route can remove only its whole path, and this middleware removes something else',
-    options === undefined && 'a route has only one guard of each kind',
+    options === undefined && 'a route has only one guard of each kind, and one rate limit',
     hasGuard && obstacle !== undefined && 'this router guards requests, and gives no route for them',
   ].find((each) => each !== false)
-  const { allow, basicAuth, forwardAuth } = options ?? {}
+  const { allow, rateLimit, basicAuth, forwardAuth } = options ?? {}
   const priority = Number(labels.get(`${name}.priority`)?.value) || (rule?.value.length ?? 0)
   return {
     name,
@@ -154,7 +154,7 @@ function readRouter(service: FileService, name: string, reading: Reading): Route
     priority,
     guard:
       uses && hasGuard
-        ? { place: uses.place, options: defined({ allow, basicAuth, forwardAuth }), matches: matches ?? [] }
+        ? { place: uses.place, options: defined({ allow, rateLimit, basicAuth, forwardAuth }), matches: matches ?? [] }
         : undefined,
   }
 }

@@ -75,6 +75,7 @@ const routes: Fates<Route> = {
   redirect: () => byController,
   bodyBytesMax: byController,
   cors: byController,
+  rateLimit: `the rate limit is left out, because ${byController}`,
   requestHeaders: byController,
   responseHeaders: byController,
   sticky: byController,

@@ -8,6 +8,7 @@ import { bytesFrom, dayMs, milliseconds, someMilliseconds } from './spec-values.
 import { flag, flagOr, listOf, mapOf, oneOf, type Schema, such, text, wholeNumber } from './validate.js'
 
 const option = { level: 5, change: 'keep', tenant: true } as const
+const ofRateLimit = { ...option, level: 6 } as const
 
 /** RFC 9110 §5.6.2. */
 const tokenForm = /^[-\w!#$%&'*+.^`|~]{1,128}$/
@@ -33,6 +34,7 @@ const ranges = listOf(
   'addresses',
 )
 const mediaTypes = listOf(text(/^[-\w.+]{1,64}\/[-\w.+]{1,128}$/, 'a media type such as text/html'), 64, 'media types')
+const requests = wholeNumber(1, 1_000_000, 'requests')
 const lifeMs = wholeNumber(0, 400 * dayMs, 'milliseconds')
 const url = (form: RegExp, words: string) =>
   such(text(form, words), (given) => URL.canParse(given.includes('://') ? given : `http://${given}`), words)
@@ -64,6 +66,14 @@ export const routeOptionFields = {
       expose: { ...option, schema: listOf(token('the name of a header'), 64, 'names of headers') },
       credentials: { ...option, schema: flag() },
       maxAgeMs: { ...option, schema: lifeMs },
+    },
+  },
+  rateLimit: {
+    ...ofRateLimit,
+    fields: {
+      requests: { ...ofRateLimit, isRequired: true, schema: requests },
+      periodMs: { ...ofRateLimit, schema: wholeNumber(1, dayMs, 'milliseconds') },
+      burst: { ...ofRateLimit, schema: requests },
     },
   },
   basicAuth: {

@@ -10,6 +10,8 @@ export interface RouteOptions {
   readonly redirectTo?: string
   /** Lets pages of other origins call the route. The proxy answers preflight requests. */
   readonly cors?: RouteCors
+  /** Limits the requests of each client address, on each node. Further requests get status 429. Default: no limit. */
+  readonly rateLimit?: RateLimit
   /** Demands a user name and a password. */
   readonly basicAuth?: BasicAuth
   /** Asks another service whether each request may pass. */
@@ -41,6 +43,15 @@ export interface RouteCors {
   readonly credentials?: boolean
   /** How long a browser may remember the answer to a preflight. */
   readonly maxAgeMs?: number
+}
+
+export interface RateLimit {
+  /** The requests that a client may send in each period, on average. */
+  readonly requests: number
+  /** The length of the period. Default 1,000. */
+  readonly periodMs?: number
+  /** The requests that a client may send at once, after a pause. Default: `requests`. */
+  readonly burst?: number
 }
 
 export interface BasicAuth {
@@ -94,9 +105,18 @@ export interface RouteTimeouts {
   readonly idleMs?: number
 }
 
+export function resolveRateLimit({ requests, periodMs = 1_000, burst = requests }: RateLimit): Required<RateLimit> {
+  return { requests, periodMs, burst }
+}
+
 /** Whether an option decides who may send a request. */
 export function isGuarded({ allow, deny, basicAuth, forwardAuth }: RouteOptions): boolean {
   return (allow ?? deny ?? basicAuth ?? forwardAuth) !== undefined
+}
+
+/** Whether an option decides who may send a request, or how often. */
+export function isRestricted(options: RouteOptions): boolean {
+  return isGuarded(options) || options.rateLimit !== undefined
 }
 
 /**

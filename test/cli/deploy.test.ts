@@ -108,6 +108,22 @@ t.test("below level 5, Traefik's labels give the routes of release 0.4.0", async
   t.equal(await run(world, 'stack deploy -c own s'), 1, 'an option in x-skein-routes is never dropped')
 })
 
+t.test("at level 5, Traefik's ratelimit gives no routes, and takes none away", async (t) => {
+  const file = (middleware: string) => {
+    const labels = ['routers.r.rule=Host("a.test")', 'routers.r.middlewares=m', `middlewares.m.${middleware}`]
+    return JSON.stringify({
+      services: { web: { image: 'a', tmpfs: ['/x:exec'], deploy: { labels: labels.map((each) => `traefik.http.${each}`) } } },
+    })
+  }
+  const world = fakeWorld({ cwd: t.testdir({ limited: file('ratelimit.average=1'), open: file('compress=true') }) })
+  world.state.status = { ...world.state.status, level: 5 }
+  world.state.nodes = [fakeNode('m1')]
+  t.equal(await run(world, 'stack deploy -c limited s'), 0, world.err())
+  t.match(world.state.services[0]?.spec, { routes: undefined, task: { mounts: [{ options: ['exec'] }] } })
+  t.same([await run(world, 'stack deploy -c open s'), await run(world, 'stack deploy -c limited s')], [0, 1])
+  t.match(world.err(), /without routes.*rateLimit: that needs level 6.*because of routes.rateLimit; nothing was changed/s)
+})
+
 t.test('a deploy names the services that a node without rights will not find', async (t) => {
   const file =
     'services: {web: {image: a, volumes: [./a:/a]}, db: {image: b}, alone: {image: c, networks: [other]}}\nnetworks: {other: }'

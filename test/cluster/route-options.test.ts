@@ -138,6 +138,40 @@ t.test('socket.io works on three replicas with the defaults of its server and it
   }
 })
 
+t.test('a rate limit comes before the password, covers other spellings, and keeps its counts through updates', async (t) => {
+  const [host, origin] = ['rate.test', 'http://app.test']
+  const login = (requests: number): Route => ({
+    host,
+    path: '/login',
+    rateLimit: { requests, periodMs: 86_400_000 },
+    basicAuth: { secret: 'users' },
+    cors: { origins: [origin], expose: ['X-A'] },
+  })
+  await a.services.create({ name: 'rate', task, routes: [{ host }], mode: { replicas: 0 } })
+  t.teardown(() => a.services.remove('rate'))
+  const setLimit = async (requests: number, mark: string) => {
+    const routes = [{ host: mark, redirectTo: host }, { host }, login(requests)]
+    await a.services.update('rate', (spec) => ({ ...spec, routes, task: { ...task, env: { mark } } }))
+    await eventually('the node has the update', async () => (await ask(mark)).status === 308)
+  }
+  await setLimit(2, 'first.test')
+  for (const status of [401, 401, 429]) t.equal((await ask(host, '/login')).status, status)
+  await setLimit(2, 'second.test')
+  t.match(await ask(host, '/login', { origin }), {
+    status: 429,
+    headers: {
+      'retry-after': /^\d{5}$/,
+      'access-control-allow-origin': origin,
+      'access-control-expose-headers': 'X-A, Retry-After',
+    },
+  })
+  t.equal((await ask(host, '//LOGIN')).status, 429)
+  t.equal((await ask(host, '/login', { origin, 'access-control-request-method': 'PUT' }, { method: 'OPTIONS' })).status, 200)
+  t.match(JSON.stringify(await a.why(url(host, '/login'), { address: far })), '2 in 86400 s, and 2 at once')
+  await setLimit(3, 'third.test')
+  t.equal((await ask(host, '/login')).status, 401, 'another limit begins anew')
+})
+
 t.test('basic auth takes bcrypt, apr1 and SHA-1, and tells the task only the checked user', async (t) => {
   const refused = await ask('basic.test')
   t.match(refused, { status: 401, headers: { 'www-authenticate': /^Basic realm="restricted"/ } })

@@ -52,6 +52,34 @@ t.test('specs, stack files and flags say the same, and no option replaces a task
   t.equal(newestFieldOf(specOf({ host: '*.a.test', tls: 'acme' })).level, 5)
 })
 
+t.test('a rate limit has the same spellings in flags and stack files, and needs level 6', async (t) => {
+  const inFile = (value: unknown) => read({ 'x-skein-routes': [{ rate_limit: value }] })
+  for (const [text, periodMs] of [
+    [10],
+    ['10/s', 1e3],
+    ['10r/s', 1e3],
+    ['10/m', 6e4],
+    ['10/1m', 6e4],
+    ['10/5minutes', 3e5],
+    ['10/500ms', 500],
+    ['10/day', 864e5],
+  ]) {
+    const route = { rateLimit: { requests: 10, ...(periodMs && { periodMs }) } }
+    t.strictSame([routeIn(`rate-limit=${text}`), inFile(text).routes], [route, [route]])
+  }
+  for (const text of ['', '0', '-1', '1.5', '10/', '10/0s', '10/60', '10/week']) {
+    t.throws(() => routeIn(`rate-limit=${text}`), /as 10, 10\/s/)
+    t.match(inFile(text).findings.problems, [{ why: /as 10, 10\/s/ }])
+  }
+  t.match(inFile(null).findings.problems, [{ why: /has no value/ }])
+  const whole = { rateLimit: { requests: 5, periodMs: 60_000, burst: 2 } }
+  t.strictSame(
+    [routeIn('rate-limit-burst=2,rate-limit=5/m'), read({ 'x-skein-routes': [keysOf(whole)] }).routes],
+    [whole, [whole]],
+  )
+  t.same(newestFieldOf(specOf(whole)), { path: 'routes.rateLimit', level: 6 })
+})
+
 t.test('a bad option is refused with its path', async (t) => {
   for (const route of [
     { requestHeaders: { A: 'b\r\nC: d' } },
@@ -62,6 +90,11 @@ t.test('a bad option is refused with its path', async (t) => {
     { responseHeaders: { 'Transfer-Encoding': '' } },
     { requestHeaders: Object.fromEntries(['A', 'B', 'C', 'D'].map((name) => [name, 'x'.repeat(4_000)])) },
     { allow: [] },
+    { rateLimit: 10 },
+    { rateLimit: { burst: 1 } },
+    { rateLimit: { requests: 0 } },
+    { rateLimit: { requests: 1, periodMs: 0 } },
+    { rateLimit: { requests: 1, burst: 0.5 } },
     { allow: ['10.0.0.0/33'] },
     { deny: ['example.com'] },
     { redirectTo: 'a.test/x\r\n' },
@@ -95,6 +128,16 @@ const using = (...settings: string[]) => labelled([site, 'r.middlewares=m', ...s
 t.test("Traefik's middlewares and sticky cookies become options", async (t) => {
   for (const [settings, options] of [
     [['compress=true'], { compress: true }],
+    [['ratelimit.average=5'], { rateLimit: { requests: 5, periodMs: 1_000, burst: 1 } }],
+    [
+      ['rateLimit.average=5', 'rateLimit.period=1m', 'rateLimit.burst=9'],
+      { rateLimit: { requests: 5, periodMs: 60_000, burst: 9 } },
+    ],
+    [
+      ['ratelimit.average=5', 'ratelimit.period=10', 'ratelimit.burst=0'],
+      { rateLimit: { requests: 5, periodMs: 10_000, burst: 1 } },
+    ],
+    [['ratelimit.average=0', 'ratelimit.burst=9'], {}],
     [['compress.excludedContentTypes=text/css'], { compress: { exceptTypes: ['text/css'] } }],
     [['ipAllowList.sourceRange=10.0.0.0/8, ::1'], { allow: ['10.0.0.0/8', '::1'] }],
     [['ipwhitelist.sourcerange=::1'], { allow: ['::1'] }],
@@ -164,7 +207,10 @@ t.test('a guard that cannot be honoured in full gives no route', async (t) => {
     ['chain.middlewares=m'],
     ['chain.middlewares=m,m,m'],
     ['constructor.a=b'],
-    ['ratelimit.average=1'],
+    ['ratelimit.average=1', 'ratelimit.sourceCriterion.requestHeaderName=X-Key'],
+    ['ratelimit.average=1', 'ratelimit.sourceCriterion.ipStrategy.depth=2'],
+    ['ratelimit.average=1', 'ratelimit.period=soon'],
+    ['ratelimit.average=many'],
     ['headers.allowedhosts=a.test'],
     ['ipallowlist.sourcerange=::1', 'ipallowlist.ipstrategy.depth=2'],
     ['ipallowlist.sourcerange='],
@@ -205,6 +251,8 @@ t.test('an open router never opens what a guarded router would take', async (t) 
       ],
     ],
     [['r2.rule=Host("a.test") && Method("POST")', 'r2.middlewares=m'], undefined],
+    [['r2.rule=Host("a.test") && Method("POST")', 'r2.middlewares=m4', 'm4.ratelimit.average=1'], undefined],
+    [['r.middlewares=m4,m5', 'm4.ratelimit.average=1', 'm5.ratelimit.average=2'], undefined],
     [[below('/a/b'), 'r2.middlewares=m,m3'], undefined],
     [[below('/admin'), 'r2.middlewares=m,m2'], undefined],
   ] as const)

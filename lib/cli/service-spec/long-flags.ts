@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { InvalidArgumentError } from 'commander'
 import { hostPath, parseVolume, propagations } from '../../compose/mount-text.js'
+import { parseRate, rateWords } from '../../compose/rate.js'
 import { seccompFileOf, seccompOptionOf } from '../../compose/seccomp.js'
 import { type Route, shortRoute } from '../../model/http-route.js'
 import type { Mount } from '../../model/mount.js'
@@ -66,6 +67,9 @@ const routeKeys: Keys = {
   'cors-expose': within('cors', item('expose')),
   'cors-credentials': within('cors', field('credentials', isOn)),
   'cors-max-age': within('cors', field('maxAgeMs', duration)),
+  'rate-limit': within('rateLimit', rateIn),
+  'rate-limit-period': within('rateLimit', field('periodMs', duration)),
+  'rate-limit-burst': within('rateLimit', field('burst', count)),
   'basic-auth': within('basicAuth', field('secret')),
   'basic-auth-realm': within('basicAuth', field('realm')),
   'basic-auth-user-header': within('basicAuth', field('userHeader')),
@@ -193,6 +197,13 @@ function fieldsIn(text: string, keys: Keys): Fields {
     fields = { ...fields, ...keys[key]?.(value, fields) }
   }
   return fields
+}
+
+function rateIn(text: string): Fields {
+  const rate = parseRate(text)
+  if (rate === undefined)
+    throw new InvalidArgumentError(`Expected rate-limit to be ${rateWords}. A burst goes in rate-limit-burst.`)
+  return { ...rate }
 }
 
 function isOn(text: string): boolean {

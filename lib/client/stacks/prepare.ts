@@ -59,7 +59,7 @@ export async function prepareDeploy(flow: Workflow, given: Stack, { prune, build
     given,
     current.map(({ spec }) => spec),
   )
-  const specs = (await withinLevel(flow, given, await withExternalVolumes(flow, inStartOrder(files.services), current)))
+  const specs = (await withinLevel(flow, given, current, await withExternalVolumes(flow, inStartOrder(files.services), current)))
     .map((spec) => (namespace === undefined ? spec : withDataInVolumes(flow, given, spec, current)))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
@@ -91,6 +91,7 @@ function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service
 async function withinLevel(
   flow: Workflow,
   { routedByLabels }: Stack,
+  current: readonly { readonly spec: ServiceSpec }[],
   specs: readonly ServiceSpec[],
 ): Promise<readonly ServiceSpec[]> {
   if (specs.every((spec) => levelOfSpec(spec) === 1)) return specs
@@ -103,8 +104,11 @@ async function withinLevel(
   const needing = (needed: number): string => `level ${needed}, and the cluster is at level ${level} (skein level show)`
   return specs.map((given) => {
     if (levelOfSpec(given) <= level) return given
-    const labelled = routedByLabels?.includes(given.name) ? withoutRouteOptions(given) : { spec: given, without: [] }
-    const { spec, without: extras } = withoutEngineExtras(labelled.spec)
+    const before = current.find(({ spec }) => spec.name === given.name)?.spec
+    const labelled = routedByLabels?.includes(given.name)
+      ? withoutRouteOptions(given, level, before)
+      : { spec: given, without: [] }
+    const { spec, without: extras } = level < 5 ? withoutEngineExtras(labelled.spec) : { ...labelled, without: [] }
     const without = [...labelled.without, ...extras]
     if (levelOfSpec(spec) <= level) {
       flow.note('level', `${spec.name} is deployed without ${without.join(', ')}: that needs ${needing(levelOfSpec(given))}`)
@@ -133,11 +137,22 @@ async function withinLevel(
   })
 }
 
-/** Release 0.4.0 made routes without options of Traefik's labels, and no routes for a service with a guard. */
-function withoutRouteOptions({ routes = [], ...spec }: ServiceSpec): {
+/**
+ * Release 0.4.0 made routes without options of Traefik's labels, and no routes for a service with a guard. Release 0.5.0 made no
+ * routes for a service with a rate limit, and refused a deploy that would lose a route that way.
+ */
+function withoutRouteOptions(
+  given: ServiceSpec,
+  level: number,
+  before: ServiceSpec | undefined,
+): {
   readonly spec: ServiceSpec
   readonly without: readonly string[]
 } {
+  const { routes = [], ...spec } = given
+  const isLimited = level < 6 && routes.some(({ rateLimit }) => rateLimit !== undefined)
+  if (isLimited && !before?.routes?.length) return { spec, without: ["routes, because Traefik's labels give them a rateLimit"] }
+  if (isLimited || level >= 5) return { spec: given, without: [] }
   if (routes.some(isGuarded)) return { spec, without: ["routes, because Traefik's labels guard them"] }
   const older = routes.map(({ host, path, port, stripPath, tls }) => defined({ host, path, port, stripPath, tls }))
   const options = new Set(routes.flatMap((route, at) => Object.keys(route).filter((key) => !(key in (older[at] as Route)))))

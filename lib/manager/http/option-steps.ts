@@ -1,8 +1,10 @@
 /** What `skein why` says about the options that may answer a request before a task gets it. Pure. */
 import type { PathStep } from '../../contract/routes.js'
 import { isFailing } from '../../model/health.js'
+import { softwareOf } from '../../model/level.js'
 import { namespaceOf } from '../../model/namespace.js'
-import { isOutside } from '../../model/route-options.js'
+import { routeOptionFields } from '../../model/route-option-fields.js'
+import { isOutside, type RateLimit, resolveRateLimit } from '../../model/route-options.js'
 import type { Service } from '../../model/service.js'
 import { stackLabel } from '../../model/stack-label.js'
 import type { OwnedRoute } from '../../store/nouns/service/http-routes.js'
@@ -13,15 +15,28 @@ const listed = (ranges: readonly string[]): string => ranges.slice(0, 5).join(',
 
 export function optionSteps(
   view: View,
-  { allow, deny, redirectTo, basicAuth, forwardAuth, service }: OwnedRoute,
+  { allow, deny, redirectTo, rateLimit, basicAuth, forwardAuth, service }: OwnedRoute,
 ): readonly PathStep[] {
   return [
     allow && step(`only clients from ${listed(allow)} are served; others get 403`),
     deny?.length ? step(`clients from ${listed(deny)} get 403`) : undefined,
     redirectTo === undefined ? undefined : step(`requests are redirected to ${redirectTo}`),
+    rateLimit && judgeRateLimit(view, rateLimit),
     basicAuth && step(`only the users in secret ${basicAuth.secret} are served; others get 401`),
     forwardAuth && judgeForwardAuth(view, service, new URL(forwardAuth.url)),
   ].filter((each) => each !== undefined)
+}
+
+function judgeRateLimit(view: View, limit: RateLimit): PathStep {
+  const { requests, periodMs, burst } = resolveRateLimit(limit)
+  const words = `each node has a rate limit for each client: ${requests} in ${periodMs / 1000} s, and ${burst} at once; further requests get 429`
+  const { level } = routeOptionFields.rateLimit
+  const older = [...view.nodes()].filter((node) => node.state !== 'down' && (softwareOf(node)?.level ?? level) < level)
+  if (older.length === 0) return step(words)
+  return step(
+    `${words}; nodes of an earlier release apply no limit, so upgrade ${listed(older.map(({ name }) => name))}`,
+    'warning',
+  )
 }
 
 function judgeForwardAuth(view: View, asker: Service, url: URL): PathStep {

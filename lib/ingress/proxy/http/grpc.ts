@@ -1,6 +1,17 @@
 /** What a proxy must know of gRPC: its clients read a failure from `grpc-status`, not from the status of HTTP. Pure. */
 
-const codes: Readonly<Record<number, number>> = { 308: 12, 400: 13, 401: 16, 403: 7, 404: 12, 413: 8, 431: 8, 500: 13, 504: 4 }
+const codes: Readonly<Record<number, number>> = {
+  308: 12,
+  400: 13,
+  401: 16,
+  403: 7,
+  404: 12,
+  413: 8,
+  429: 8,
+  431: 8,
+  500: 13,
+  504: 4,
+}
 /** The route's own redirects have status 308. The others come from forward auth, and lead to a login. */
 const unauthenticated = 16
 const unavailable = 14

@@ -15,6 +15,7 @@ import { believedClient } from './forwarded.js'
 import { Front } from './front.js'
 import { IdlePool } from './idle-pool.js'
 import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from './messages.js'
+import { RateLimits } from './options/rate-limit.js'
 import { stepsOf } from './options/steps.js'
 import type { RequestTrace } from './request-trace.js'
 import { headerOf, type Step, setHeader, Visit } from './visit.js'
@@ -38,6 +39,7 @@ export class HttpRoutes implements ProxyPart {
   readonly #context: ProxyContext
   readonly #exchanges: ExchangeWorld
   readonly #trace: RequestTrace
+  readonly #rateLimits: RateLimits
   /** The latest ACME challenge of each host (RFC 8555 §8.3). */
   readonly #challenges = new Map<string, { readonly path: string; readonly answer: string }>()
   #services: readonly CatalogService[] = []
@@ -50,6 +52,7 @@ export class HttpRoutes implements ProxyPart {
   constructor(context: ProxyContext, trace: RequestTrace) {
     this.#trace = trace
     this.#context = context
+    this.#rateLimits = new RateLimits(context.counters)
     this.#exchanges = { ...context, pool: new IdlePool(context), copies: { usedBytes: 0 } }
   }
 
@@ -98,7 +101,8 @@ export class HttpRoutes implements ProxyPart {
   }
 
   #read(services: readonly CatalogService[]): void {
-    const entries = services.flatMap((service) => entriesOf(service, stepsOf(service, this.#context)))
+    const entries = services.flatMap((service) => entriesOf(service, stepsOf(service, this.#context, this.#rateLimits)))
+    this.#rateLimits.keepOnly(services)
     this.#services = services
     this.#index = new RouteIndex(entries)
     this.#addresses = entries.filter(({ host, pem }) => pem !== undefined && isIP(host) !== 0).map(({ host }) => host)

@@ -10,6 +10,7 @@ import { cors } from './cors.js'
 import { forwardAuth } from './forward-auth.js'
 import { requestHeaders, responseHeaders } from './headers.js'
 import { otherSpellings } from './other-spellings.js'
+import type { RateLimits } from './rate-limit.js'
 import { redirect } from './redirect.js'
 import { sticky } from './sticky.js'
 import { timeouts } from './timeouts.js'
@@ -21,20 +22,23 @@ const made = new WeakMap<CatalogService, readonly (readonly Step[])[]>()
 export function stepsOf(
   service: CatalogService,
   context: Pick<ProxyContext, 'catalog' | 'dialer'>,
+  rateLimits: RateLimits,
 ): readonly (readonly Step[])[] {
   const known = made.get(service)
   if (known !== undefined) return known
   const guarded = (service.routes ?? []).map((route: ResolvedRoute) => {
     const addresses = addressLists(route)
+    const limit = rateLimits.stepOf(route, service)
     const logins = [basicAuth(route, service), forwardAuth(route, service, context)]
-    return { route, addresses, logins, guards: [addresses, ...logins].filter((step) => step !== undefined) }
+    return { route, addresses, limit, logins, guards: [addresses, limit, ...logins].filter((step) => step !== undefined) }
   })
-  const steps = guarded.map(({ route, addresses, logins }) =>
+  const steps = guarded.map(({ route, addresses, limit, logins }) =>
     [
       responseHeaders(route), // first, so that refusals and redirects have them too
       addresses,
       redirect(route),
       cors(route), // a browser sends no credentials with a preflight
+      limit, // before the logins, whose checks are costly
       ...logins,
       otherSpellings(route, guarded),
       requestHeaders(route),
