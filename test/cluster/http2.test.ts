@@ -15,6 +15,7 @@ import { freePort } from '../support/ports.js'
 import { deploy } from '../support/reach.js'
 import { selfSigned } from '../support/self-signed.js'
 import { get, webTask } from '../support/web.js'
+import { refusingTask } from './refusing-task.js'
 
 if (process.platform !== 'linux') {
   t.plan(0, 'needs loopback addresses other than 127.0.0.1')
@@ -56,6 +57,15 @@ const common = { placement: { constraints: [`node.id == ${a.id}`] }, update: { m
 const grpcTask = { command: [process.execPath, '-e', grpcServer, createRequire(import.meta.url).resolve('@grpc/grpc-js')] }
 await a.secrets.create({ name: 'pem', data: ca })
 await Promise.all([
+  deploy(a, {
+    ...common,
+    name: 'shy',
+    task: refusingTask,
+    routes: [
+      { host: 'shy.test', h2c: true },
+      { host: 'rate.test', h2c: true, rateLimit: { requests: 1, periodMs: 86_400_000 } },
+    ],
+  }),
   deploy(a, { ...common, name: 'web', task: webTask, routes: [{ host: 'web.test' }, { host: 'safe.test', tls }] }),
   deploy(a, { ...common, name: 'rpc', task: grpcTask, routes: [{ host: 'rpc.test', h2c: true, tls, redirect: false }] }),
   deploy(a, {
@@ -120,6 +130,47 @@ for (const [node, scheme] of [
     ),
   )
 
+  t.test(`${node} sends a refused stream again, and no other`, async (t) => {
+    const session = connectHttp2(`http://${node}:${httpPort}`)
+    t.teardown(() => session.destroy())
+    const fields = (plan: string, method = 'POST') => ({
+      ':authority': 'shy.test',
+      ':method': method,
+      ':path': `/${plan}/${method}${node}`,
+    })
+    await eventually('the route answers', async () => (await ask(session, fields('none/0/0'), '')).status === 200)
+    const long = Array.from({ length: 200_000 }, (_, at) => at).join()
+    for (const how of ['refuse', 'goaway', 'calm']) {
+      for (const [times, bytes, sent] of [
+        [1, 0, undefined],
+        [1, 0, ''],
+        [4, 2, 'ab'],
+        [2, 0, long],
+        [2, 200_000, long],
+      ] as const) {
+        const { status, headers, body } = await ask(
+          session,
+          fields(`${how}/${times}/${bytes}`, sent === undefined ? 'GET' : 'POST'),
+          sent,
+        )
+        t.same(
+          [status, headers.seen, body === (sent ?? '')],
+          [200, times + 1, true],
+          `${how} ${times} times after ${bytes} bytes`,
+        )
+      }
+      const open = session.request(fields(`${how}/1/3`))
+      open.write('one')
+      await once(open, 'response')
+      t.equal(await text(open.end('two')), 'onetwo', 'a call that still sends')
+    }
+    const plain = await get(node, `http://shy.test:${httpPort}/goaway/2/2/${node}`, { method: 'POST' }, 'ab')
+    t.match(plain, { status: 200, body: 'ab' }, 'a client of HTTP/1.1')
+    for (const plan of ['accepted/1/2', 'reset/1/2', 'cut/1/2', 'refuse/5/2'])
+      t.equal((await ask(session, fields(plan), 'ab')).status, 502, plan)
+    t.equal((await ask(session, fields(`refuse/1/${long.length}`), long)).status, 502, 'more was sent than the copy holds')
+  })
+
   t.test(`${node} serves HTTP/2 from a task of HTTP/1.1`, async (t) => {
     const session = secureSession(node)
     t.teardown(() => session.destroy())
@@ -171,6 +222,44 @@ for (const [node, scheme] of [
     t.match(await once(talk, 'status'), [{ code: 0 }], 'the server may end a call that the client keeps open')
   })
 }
+
+t.test('a refused stream is no error of a canary', async (t) => {
+  await a.services.update('shy', (spec) => ({
+    ...spec,
+    task: { ...refusingTask, env: { V: '2' } },
+    update: { monitorMs: 600_000, canary: { percent: 50 } },
+  }))
+  const post = (plan: string, body = '') => get(near, `http://shy.test:${httpPort}/${plan}`, { method: 'POST' }, body)
+  let round = 0
+  const counts = await eventually('the canary has served', async () => {
+    for (const name of [round++, round++]) await post(`refuse/1/1100000/${name}`, 'x'.repeat(1_100_000))
+    for (const name of [round++, round++]) await post(`goaway/2/0/${name}`)
+    const counted = (await a.services.get('shy')).rollout?.canary?.counts
+    return counted !== undefined && counted.canary.requests > 1 && counted
+  })
+  t.same([counts.canary.errors, counts.old.errors], [0, 0])
+})
+
+t.test('a rate limit counts on each node, believes only trusted proxies, and speaks gRPC', async (t) => {
+  const from = async (node: string, localAddress: string, named: string) =>
+    (await get(node, `http://rate.test:${httpPort}/none/0/0`, { localAddress, headers: { 'x-forwarded-for': named } })).status
+  for (const node of [near, far])
+    await eventually('the route exists', async () => (await from(node, '127.0.30.7', '').catch(() => 0)) === 429)
+  for (const [node, address, named, status] of [
+    [far, balancer, '2001:db8::1', 200],
+    [far, balancer, '2001:db8::2', 429],
+    [far, balancer, '192.0.2.1', 200],
+    [far, '127.0.30.8', '192.0.2.2', 200],
+    [far, '127.0.30.8', '192.0.2.3', 429],
+    [near, '127.0.30.8', '192.0.2.3', 200],
+  ] as const)
+    t.equal(await from(node, address, named), status, `${address} for ${named}`)
+  await get(far, `http://rate.test:${httpPort}/none/0/0`)
+  const client = grpcClient(far, 'rate.test', 'http')
+  t.teardown(() => client.close())
+  const { code, trailers } = await unary(client, 'x')
+  t.match([code, trailers.getMap()], [8, { 'retry-after': /^\d+$/, 'grpc-retry-pushback-ms': /^\d+$/ }])
+})
 
 t.test("the proxy's own answer to a gRPC call is a gRPC status", async (t) => {
   const client = grpcClient(near, 'nobody.test', 'http')
