@@ -49,7 +49,7 @@ function isRelieved(course: Course, tally: Tally, { task, successor }: Exchange)
   const { view, policy, port, freshness } = course
   if (!isServing(successor) || isFailing(successor)) return false
   if (mustLeave(view, task) && successor.specVersion === versionForMove(course, task)) return true
-  if (port !== undefined && !freshness.isCurrent(task)) return false
+  if (port !== undefined && freshness.isCurrent(successor) && !freshness.isCurrent(task)) return false
   return !tally.waitsUntil(successor.observedAtMs + overlapMs(policy, tally.total))
 }
 
