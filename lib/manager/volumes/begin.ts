@@ -72,7 +72,9 @@ export async function movePlan(
   const [name = ''] = names
   const from = senderOf(view, name)
   refuseBusy(view, names)
-  const obstacle = (await faultOfData(world, names, from.id, true)) ?? stopObstacleOf(view, names, world.store.time.now())
+  // For any other reason than a budget, the move waits before it stops a task.
+  const stop = stopObstacleOf(view, names, world.store.time.now())
+  const obstacle = (await faultOfData(world, names, from.id, true)) ?? (stop?.isOverBudget ? stop.why : undefined)
   if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot be moved: ${obstacle}`)
   const volumes = await world.engines.ask(from.id, 'listVolumes', {}, 2 * lookUpMs)
   const parts = sourcesWithData(view, names).map((source) => {

@@ -16,6 +16,8 @@ export interface StopVerdict {
   readonly spared: readonly Task[]
   /** Why the first of them is spared. */
   readonly why: string | undefined
+  /** `availability.minRunning` does not let all candidates go. */
+  readonly isOverBudget: boolean
 }
 
 /**
@@ -26,7 +28,7 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
   const { spec, policy } = standings
   const ranked = inOrderOfGoing(standings, candidates)
   const best = ranked.at(-1)
-  if (best === undefined) return { going: [], spared: [], why: undefined }
+  if (best === undefined) return { going: [], spared: [], why: undefined, isOverBudget: false }
   const isBestNeeded = purpose === 'remove' || isLastThatWorks(standings, best, new Set(ranked.map(({ slot }) => slot)))
   let ready = policy.minRunning === 0 ? Number.POSITIVE_INFINITY : readySlotsOf(standings)
   const obstacleTo = (task: Task): string | undefined => {
@@ -47,7 +49,7 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
       if (standings.of(task) > standing.out) ready--
     }
   }
-  return { going, spared, why }
+  return { going, spared, why, isOverBudget: why !== undefined && ready <= policy.minRunning }
 }
 
 /** Tasks of equal worth keep their order. */

@@ -94,7 +94,7 @@ function obstacleToStop(view: View, { kind, names }: Transfer, nowMs: number): s
   const updated = running.find(({ service }) => isUnderWay(view.service(service)?.rollout))
   if (updated !== undefined) return `waits for the rollout of ${nameOfTask(view, updated)}`
   const obstacle = stopObstacleOf(view, names, nowMs)
-  return obstacle && `waits: ${obstacle}`
+  return obstacle && `waits: ${obstacle.why}`
 }
 
 /** The planner's reasons begin with `waits`. It leaves the keeper's reasons alone, unless it has one of its own. */

@@ -12,7 +12,7 @@ import { hasRoomInPlaceOf } from '../../scheduler/index.js'
 import { slotsWithData, tasksWithData, usesData } from '../../store/nouns/transfer/queries.js'
 import type { SlotRef } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
-import { judgeStops } from '../stops/judge.js'
+import { judgeStops, type StopVerdict } from '../stops/judge.js'
 import { Standings } from '../stops/standing.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
 
@@ -62,13 +62,13 @@ export function unsuitabilityOf(view: View, names: readonly string[], node: Node
     : `${node.name} has no room for all the tasks with this data`
 }
 
-/** Why a service cannot do without its tasks with this data now. */
-export function stopObstacleOf(view: View, names: readonly string[], nowMs: number): string | undefined {
+/** The verdict of a service that cannot do without its tasks with this data now. */
+export function stopObstacleOf(view: View, names: readonly string[], nowMs: number): StopVerdict | undefined {
   const stopping = tasksWithData(view, names).filter(isServing)
   for (const id of new Set(stopping.map(({ service }) => service))) {
     const [service, own] = [view.service(id), stopping.filter((task) => task.service === id)]
-    const why = service && judgeStops(new Standings(view, service, nowMs), own, 'replace').why
-    if (why !== undefined) return why
+    const verdict = service && judgeStops(new Standings(view, service, nowMs), own, 'replace')
+    if (verdict?.why !== undefined) return verdict
   }
   return undefined
 }
