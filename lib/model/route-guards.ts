@@ -1,7 +1,7 @@
 /** Finds the guards that a change of a service's routes takes off or alters. Pure. */
 import { isDeepStrictEqual } from 'node:util'
 import { type Route, RouteIndex, routeKey, shortRoute } from './http-route.js'
-import { isGuarded, type RouteOptions } from './route-options.js'
+import { isGuarded, isRestricted, type RouteOptions } from './route-options.js'
 import type { ServiceSpec } from './service.js'
 
 type Guard = keyof RouteOptions
@@ -59,7 +59,7 @@ function narrowed({ stripPath: _stripPath, ...wider }: Route, { host, path }: Ro
 }
 
 function guardChanges(was: readonly Route[] = [], now: readonly Route[] = []): readonly GuardChange[] {
-  if (!was.some(isGuarded)) return []
+  if (!was.some(isRestricted)) return []
   const [findBefore, findAfter] = [finderOf(was), finderOf(now)]
   return [...new Set([...was, ...now].map(routeKey))].flatMap((key) => {
     const [before, after] = [findBefore(key), findAfter(key)]
@@ -76,6 +76,6 @@ function finderOf(routes: readonly Route[]): (key: string) => Route | undefined 
 
 function guardsOf(route: Route): readonly Guard[] {
   return (Object.keys(route) as Guard[]).filter((name) =>
-    name === 'guardPrefix' ? route.guardPrefix && isGuarded(route) : isGuarded({ [name]: route[name] }),
+    name === 'guardPrefix' ? route.guardPrefix && isGuarded(route) : isRestricted({ [name]: route[name] }),
   )
 }
