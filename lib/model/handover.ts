@@ -3,7 +3,7 @@ import { copyPathOf } from './files.js'
 import { claimsOfTask, collide, type PortClaim, type ResolvedPort } from './port.js'
 import { ingressClaims } from './resolve-ports.js'
 import { resolveServiceSpec } from './resolve-service.js'
-import type { ServiceSpec } from './service.js'
+import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 
 /** What a service holds, or wants. */
 export interface Claims {
@@ -67,6 +67,22 @@ export function yielding(spec: ServiceSpec, others: readonly Claims[]): ServiceS
     ports: ports.map((port) => (isTaken(port) || port.published === undefined ? unpublished(port) : port)),
     ...(kept.length > 0 && { routes: kept }),
   }
+}
+
+/** Lists, by their places in `ports`, the ports to which routes will lead once the service has taken them over. */
+const awaitedRoutesLabel = 'skein.awaited-routes'
+
+/** Like `yielding`, for the service that will take over. It must accept connections before it gets a route. */
+export function awaiting(spec: ServiceSpec, holders: readonly Claims[]): ServiceSpec {
+  const [interim, indexes] = [yielding(spec, holders), routedIndexesOf(resolveServiceSpec(spec).resolved)]
+  if (indexes.length === 0 || interim.routes?.length === spec.routes?.length) return interim
+  return { ...interim, labels: { ...spec.labels, [awaitedRoutesLabel]: indexes.join() } }
+}
+
+/** A route that only redirects needs no listener. */
+export function routedIndexesOf({ routes = [], labels }: ResolvedServiceSpec): readonly number[] {
+  const own = routes.flatMap(({ redirectTo, portIndex }) => (redirectTo === undefined ? portIndex : []))
+  return [...new Set([...own, ...(labels[awaitedRoutesLabel]?.split(',').map(Number) ?? [])])]
 }
 
 /** A port with a target is always published, so it gets a free port that only the node itself can reach. */

@@ -103,7 +103,8 @@ t.test('a wake that fails ends with 503 and its cause', slow, async (t) => {
   const autoscale = { ...sleepy, wakeTimeoutMs: 500 }
   await a.services.create({
     name: 'deaf',
-    task: { command: ['sleep', '600'] },
+    // Only its first task listens.
+    task: { command: ['sh', '-c', 'mkdir "$0" && exec "$@"; sleep 600', join(dir, 'once'), process.execPath, server] },
     routes: [{ host: 'deaf.test' }],
     autoscale,
     ...quickly,

@@ -58,7 +58,7 @@ async function populate(cluster: Cluster, name: string): Promise<readonly string
   ]
   if (name !== 'olden') await peer.namespaces.update(name, { ports: [String(port)] })
   const task = { driver: 'inline', command: ['serve'], env: { A: data }, payload: data, resources: { reserve: { cpus: 0.01 } } }
-  const spec = { name, task, update: { monitorMs: 0 }, routes: [{ host: `${name}.test`, port }] }
+  const spec = { name, task, update: { monitorMs: 0 }, routes: [{ host: `${name}.test`, port, redirectTo: `www.${name}.test` }] }
   const { id, version } = await cluster.services.create(spec)
   await cluster.services.replace(id, { ...spec, task: { ...task, env: { B: data } } }, version, { wait: true })
   await cluster.kv.put(name, data)

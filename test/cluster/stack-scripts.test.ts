@@ -8,6 +8,11 @@ import { eventually } from './support.js'
 
 const publishedPorts = async (count: number) => (await freePorts(count)).map((port) => ({ target: port, published: port }))
 
+const server = {
+  command: [process.execPath, '-e', 'net.createServer((socket) => socket.end()).listen(process.env.PORT)'],
+  deploy,
+}
+
 await t.test('a stack names the outcome of each service, and the worst decides the code', async (t) => {
   await stack('deploy', 's', { a: good, b: good })
   t.match(await stack('deploy', 's', { a: broken, b: { ...good, environment: { A: '1' } }, c: broken }), {
@@ -36,28 +41,32 @@ await t.test('nothing is pruned, and no route moves, before the successor works'
   const route = { 'x-skein-routes': ['shop.test'] }
   const holders = async () =>
     (await services.list()).items.filter(({ spec, running }) => spec.routes?.length && running > 0).map(({ name }) => name)
-  await stack('deploy', 'r', { old: { ...good, ...route } })
+  await stack('deploy', 'r', { old: { ...server, ...route } })
   for (const flags of ['--prune', '--prune --detach']) {
     t.has(await stack(`deploy ${flags}`, 'r', { blue: { ...broken, ...route } }), { code: 4 })
     t.strictSame(await holders(), ['r_old'])
   }
+  const deaf = { ...good, ...route, deploy: { update_config: { monitor: '100ms', 'x-skein-progress-deadline': '1s' } } }
+  t.match(await stack('deploy --prune', 'r', { deaf }), { code: 4, error: { message: /r_deaf does not serve its route/ } })
+  t.strictSame(await holders(), ['r_old'])
+  await services.remove('r_deaf')
   const nowhere = { ...good, deploy: { mode: 'global', placement: { constraints: ['node.labels.a==1'] } } }
   t.match(await stack('deploy --prune', 'r', { agent: nowhere }), { code: 124, error: { message: /nothing is pruned/ } })
-  t.match(await stack('deploy --prune', 'r', { blue: good, green: { ...good, ...route } }), {
+  t.match(await stack('deploy --prune', 'r', { blue: good, green: { ...server, ...route } }), {
     code: 0,
     removed: ['r_old', 'r_agent'],
   })
   t.equal((await stack('deploy', 'r', { blue: { ...broken, ...route }, green: good })).code, 3)
   t.strictSame(await holders(), ['r_green'])
-  t.equal((await stack('deploy', 'r', { blue: { ...good, ...route }, green: good })).code, 0)
+  t.equal((await stack('deploy', 'r', { blue: { ...server, ...route }, green: good })).code, 0)
   t.strictSame(await holders(), ['r_blue'])
-  t.equal((await stack('deploy --detach', 'r', { green: { ...good, ...route }, blue: good })).code, 0)
+  t.equal((await stack('deploy --detach', 'r', { green: { ...server, ...route }, blue: good })).code, 0)
 })
 
 await t.test('a route moves in one write, so no request finds it missing', async (t) => {
   const route = { 'x-skein-routes': ['moving.test'] }
-  await stack('deploy', 'm', { blue: { ...good, ...route }, green: good })
-  await stack('deploy', 'm', { blue: good, green: { ...good, ...route } })
+  await stack('deploy', 'm', { blue: { ...server, ...route }, green: server })
+  await stack('deploy', 'm', { blue: server, green: { ...server, ...route } })
   // With a port of their own, the tasks need no change to take a route.
   await services.update('m_blue', (spec) => ({ ...spec, ports: [{}] }), { wait: true })
   const [blue, green] = [await services.get('m_blue'), await services.get('m_green')]
@@ -68,7 +77,7 @@ await t.test('a route moves in one write, so no request finds it missing', async
   const risky = { ...green.spec, name: 'm_blue', task: { command: ['false'] } }
   const refusal = { code: 'ERR_SKEIN_PRECONDITION', message: /rollback/ }
   await t.rejects(services.replace('m_blue', risky, blue.version, { takeFrom: ['m_green'] }), refusal)
-  t.equal((await stack('deploy --prune', 'm', { next: { ...good, ...route } })).code, 0)
+  t.equal((await stack('deploy --prune', 'm', { next: { ...server, ...route } })).code, 0)
   const next = await services.get('m_next')
   const written = []
   for await (const change of peer.watch({ kinds: ['service'], since })) {

@@ -142,7 +142,12 @@ function policySettings(kind: 'update' | 'rollback', actions: readonly string[])
       parse: ratio,
       show: String,
     }),
-    value(`${kind}-progress-deadline <duration>`, `${kind}.progressDeadlineMs`, 'for a new task to get healthy', asDuration),
+    value(
+      `${kind}-progress-deadline <duration>`,
+      `${kind}.progressDeadlineMs`,
+      'for a new task to get healthy and listen',
+      asDuration,
+    ),
   ]
 }
 

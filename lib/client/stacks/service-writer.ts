@@ -8,7 +8,7 @@ import type { Service } from '../../contract/service-state.js'
 import type { StackEvent } from '../../contract/stacks.js'
 import type { GoalOutcome } from '../../contract/waiting.js'
 import { isContainer } from '../../model/driver-abilities.js'
-import { type Claims, claimsOf, contest, excludes, yielding } from '../../model/handover.js'
+import { awaiting, type Claims, claimsOf, contest, excludes, yielding } from '../../model/handover.js'
 import { resolveDependency } from '../../model/order.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { goalAfter, type ServiceGoal } from '../follow/goals.js'
@@ -134,7 +134,7 @@ export class ServiceWriter {
         continue
       }
       const isWhole = !held.some((claims) => contest(claims, this.#claimsOf(spec)))
-      this.#outcomes.add(await this.#put(isWhole ? spec : yielding(spec, held), takeFrom))
+      this.#outcomes.add(await this.#put(isWhole ? spec : awaiting(spec, held), takeFrom))
       if (isWhole) this.#complete.add(name)
       this.#record.add('service', this.#plan.create.includes(spec) ? 'create' : 'update', name)
     }

@@ -1,5 +1,6 @@
 /** A version behind a route is good only once its port has accepted a connection. Pure. */
 
+import { routedIndexesOf } from '../../../model/handover.js'
 import { levelOf } from '../../../model/level.js'
 import type { TaskPort } from '../../../model/port.js'
 import { isProven, type PortCheck, restoresGood } from '../../../model/rollout.js'
@@ -12,8 +13,8 @@ export interface PortWait extends Partial<Pick<PortCheck, 'task' | 'why'>> {
 
 /** Undefined if the current version needs no further evidence from its ports. */
 export function portWaitOf(view: View, service: Service): PortWait | undefined {
-  const { spec, rollout, portCheck } = service
-  if (spec.routes === undefined || levelOf(view.cluster) < 6 || isProven(service) || restoresGood(service)) return undefined
+  const { rollout, portCheck } = service
+  if (levelOf(view.cluster) < 6 || isProven(service) || restoresGood(service)) return undefined
   if (routedPortsOf(view, service).length === 0) return undefined
   if (portCheck === undefined || portCheck.specVersion < (rollout?.specVersion ?? 1)) return { hasFailed: false }
   const { state, task, why, atMs } = portCheck
@@ -22,9 +23,9 @@ export function portWaitOf(view: View, service: Service): PortWait | undefined {
   return atMs < (rollout?.phaseAtMs ?? 0) ? { hasFailed: false } : { hasFailed: state === 'failed', task, why }
 }
 
-/** A route that only redirects needs no listener, and a job is judged by its exit code. */
+/** A job has none, because its exit code judges it. */
 export function routedPortsOf(view: View, { id, specVersion }: Service): readonly TaskPort[] {
-  const { routes = [], task, mode } = view.spec(id, specVersion) ?? {}
-  const indexes = new Set(routes.flatMap(({ redirectTo, portIndex }) => (redirectTo === undefined ? portIndex : [])))
-  return mode?.job === undefined ? (task?.ports ?? []).filter((_, index) => indexes.has(index)) : []
+  const spec = view.spec(id, specVersion)
+  if (spec === undefined || spec.mode.job !== undefined) return []
+  return routedIndexesOf(spec).flatMap((index) => spec.task.ports?.[index] ?? [])
 }
