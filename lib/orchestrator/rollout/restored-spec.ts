@@ -1,9 +1,12 @@
 /** Decides the spec after a rollback: the kept version, with the settings that were changed apart from a version since. Pure. */
+
 import { SkeinError } from '../../base/errors.js'
 import { refuseCycle } from '../../model/check-order.js'
+import { claimsOf } from '../../model/handover.js'
+import { claimsOfTask, collide } from '../../model/port.js'
 import type { RollbackCause } from '../../model/rollout.js'
 import { keepingGuards } from '../../model/route-guards.js'
-import type { Service, ServiceSpec } from '../../model/service.js'
+import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../model/service.js'
 import { changedSettings, haveSameTemplate } from '../../model/spec-settings.js'
 import { admitService } from '../../store/nouns/namespace/admit.js'
 import { countAfterWrite, keepingCount, withReplicas } from '../../store/nouns/service/autoscale.js'
@@ -22,11 +25,28 @@ export interface Restored {
 const singleTriesMax = 100
 
 export function restoredSpec(view: View, service: Service, cause: RollbackCause): Restored {
+  const changes = changesSince(view, service, cause.to)
+  // Where only added or removed ports set the versions apart, those ports are what the rollback undoes.
+  if (differsInVersion(view, service, cause.to)) {
+    const restored = restoredWith(view, service, cause, changes)
+    if (cause.failure === undefined || !bindsUntriedPort(view.spec(service.id, cause.to), restored)) return restored
+  }
+  // A later option must not bring back the route or port whose addition is undone.
+  const undone = new Set(changes.flatMap(({ path, madeVersion }) => (madeVersion ? path.join(' ') : [])))
+  const others = changes.filter(({ path, madeVersion }) => !madeVersion && !undone.has(path.slice(0, 2).join(' ')))
+  return restoredWith(view, service, cause, others)
+}
+
+/** A port of the node may be why the tasks found no room, and would then fail the rescue too. */
+function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, refusal }: Restored): boolean {
+  if (good === undefined || refusal !== undefined) return false
+  const tried = claimsOfTask(good.task)
+  return claimsOf(spec).bound.some((claim) => !tried.some((other) => collide(claim, other)))
+}
+
+function restoredWith(view: View, service: Service, cause: RollbackCause, changes: readonly Carried[]): Restored {
   const { id, spec: present, kept } = service
   const source = view.spec(id, cause.to)?.source ?? present
-  // Where only added or removed ports set the versions apart, those ports are what the rollback undoes.
-  const keepsPorts = differsInVersion(view, service, cause.to)
-  const changes = changesSince(view, service, cause.to).filter(({ madeVersion }) => keepsPorts || !madeVersion)
   const guarded = (some: readonly Carried[]) => checked(view, service, cause, keepingGuards(present, carrySettings(source, some)))
   const isRescue = cause.failure !== undefined
   // A guard comes off only if somebody reads the warning, and the record shows that the guard came with a version.
