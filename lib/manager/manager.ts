@@ -10,7 +10,7 @@ import { type ClusterSettings, defaultClusterSettings } from '../model/cluster.j
 import { levelOf } from '../model/level.js'
 import type { NodeRole } from '../model/node.js'
 import { isTerminal, type Task as TaskRecord } from '../model/task.js'
-import { isCurrent, Reconciler, slotEnd } from '../orchestrator/index.js'
+import { isCurrent, parkedText, Reconciler, slotEnd } from '../orchestrator/index.js'
 import type { RaftRunner } from '../raft/runner/index.js'
 import { describeReason, summaryOf } from '../scheduler/index.js'
 import { type Identity, openSecret, sealSecret } from '../security/index.js'
@@ -703,7 +703,7 @@ export class Manager {
       load: (node) => o.load(node),
       pendingWhy: (task) => {
         const report = this.#reconciler?.why(task.handle)
-        return report === undefined ? undefined : summaryOf(report)
+        return report === undefined ? parkedText(this.store.view(), task) : summaryOf(report)
       },
       current: isCurrent,
       slotEnd: (view, task) => {

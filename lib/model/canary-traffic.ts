@@ -30,7 +30,8 @@ export function trafficText({ canary, old }: VersionCounts): string {
 /** The chance of at least the canary's errors, for a version that fails exactly as often as it may: the tail of the binomial. */
 function chanceOf({ canary, old }: VersionCounts, maxErrorRate: number): number {
   const { requests, errors } = canary
-  const allowed = Math.max(maxErrorRate, rateOf(old))
+  // Without the added request, one error in the old version's only request would excuse any canary.
+  const allowed = Math.max(maxErrorRate, old.requests < manyRequests ? old.errors / (old.requests + 1) : rateOf(old))
   if (rateOf(canary) <= allowed) return 1
   if (requests >= manyRequests) return 0
   let chanceOfFewer = 0

@@ -107,6 +107,15 @@ export interface PortCheck {
   readonly atMs: number
 }
 
+/** When the trial of a task that runs since `sinceMs` began: not before the rollout's version has accepted a connection. */
+export function trialFromMs(
+  { rollout, portCheck }: { readonly rollout?: Rollout; readonly portCheck?: PortCheck },
+  sinceMs: number,
+): number {
+  const isOwn = rollout !== undefined && portCheck?.state === 'accepted' && portCheck.specVersion >= rollout.specVersion
+  return isOwn ? Math.max(sinceMs, portCheck.atMs) : sinceMs
+}
+
 /** The number of earlier versions that a service keeps. Its last good version stays in any case. */
 export const keptVersionsMax = 5
 

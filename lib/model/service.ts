@@ -277,7 +277,10 @@ export interface Service extends InNamespace {
   readonly shortage?: Shortage
   /** Set while the spec has `autoscale`. */
   readonly autoscaled?: Autoscaled
-  /** The slots with data that the autoscaler has removed, in the order in which they return. Needs level 6. */
+  /**
+   * Set while a slot with data is parked: all slots, in the order in which they are filled. Those that run come first, because a
+   * backup has no tasks that would name them. Needs level 6.
+   */
   readonly parked?: readonly ParkedSlot[]
   readonly portCheck?: PortCheck
 }

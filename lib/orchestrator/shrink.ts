@@ -4,9 +4,11 @@
  */
 
 import { endedWithNode, settledMs, type Task, wasDisplaced } from '../model/task.js'
+import { hasSlotData } from './autoscale/parking.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
 import type { Course } from './rollout/course.js'
 import type { Slot } from './slots.js'
+import { standing } from './stops/standing.js'
 import type { Place } from './update.js'
 
 /**
@@ -50,12 +52,16 @@ function* inOrderOfKeeping(
   course: Course,
   places: readonly Place[],
 ): Generator<PlanStep, { ranked: Place[]; placedCount: number }> {
+  const { service, spec, standings, nowMs } = course
+  // An operator's scale gives data up for good, so a passing trial or job must not choose which.
+  const givesUpData = service.autoscaled === undefined && hasSlotData(service, spec)
+  const worthOf = givesUpData ? (task: Task) => Number(standings.of(task) > standing.out) : standings.worthOf
   const byWorth = new Map<number, Place[]>()
   let placedCount = 0
   yield* inSteps(places, (place) => {
-    const worth = worthOfSlot(course, place)
+    const worth = worthOfSlot(worthOf, place, nowMs)
     if (byWorth.get(worth)?.push(place) === undefined) byWorth.set(worth, [place])
-    if (onNode(place) !== undefined && !isFailing(place, course.nowMs)) placedCount++
+    if (onNode(place) !== undefined && !isFailing(place, nowMs)) placedCount++
   })
   const counts = new Map<string | undefined, number>()
   const tiers: Place[][] = []
@@ -69,7 +75,7 @@ function* inOrderOfKeeping(
     })
     tiers.push(rounds.flat())
   }
-  if (course.spec.placement.strategy === 'binpack') {
+  if (spec.placement.strategy === 'binpack') {
     const ranks = new Map([...counts].sort(([, a], [, b]) => b - a).map(([node], at) => [node, at]))
     const rankOf = (place: Place): number => ranks.get(onNode(place)) ?? 0
     for (const tier of tiers) tier.sort((a, b) => rankOf(a) - rankOf(b))
@@ -78,8 +84,8 @@ function* inOrderOfKeeping(
 }
 
 /** The worth of the slot's best task. Among equals, a slot that has failed lately is worth least, and then one without a node. */
-function worthOfSlot({ standings, nowMs }: Course, place: Place): number {
-  const best = place.slot.tasks.reduce((most, task) => Math.max(most, standings.worthOf(task)), 0)
+function worthOfSlot(worthOf: (task: Task) => number, place: Place, nowMs: number): number {
+  const best = place.slot.tasks.reduce((most, task) => Math.max(most, worthOf(task)), 0)
   return 3 * best + (isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
 }
 

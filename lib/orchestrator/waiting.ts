@@ -1,7 +1,10 @@
 /** Explains why a task is held in desired state `ready`. Pure. */
+
 import { isTerminal, type Task, taskId } from '../model/task.js'
 import { dataWords, waitsForData } from '../model/volume.js'
+import { awaitsNode } from '../scheduler/index.js'
 import { transferHolding } from '../store/nouns/transfer/queries.js'
+import { homesOfTask } from '../store/nouns/volume/queries.js'
 import type { View } from '../store/view.js'
 import { fencedInMs, type Silence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
@@ -13,6 +16,7 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   const transfer = task.observed === 'pending' ? transferHolding(view, task) : undefined
   if (transfer !== undefined)
     return `waits for the ${transfer.kind} of its ${dataWords(transfer.names[0] ?? '')} to ${transfer.to.nodeName}`
+  if (task.observed === 'pending' && task.desired === 'running') return parkedText(view, task)
   if (task.desired !== 'ready' || isTerminal(task.observed)) return undefined
   // Every delay ends by itself, but this wait needs the remedy that the task's message gives.
   if (task.observed === 'preparing' && waitsForData(task.message)) return undefined
@@ -38,6 +42,13 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   return startMs === task.startAfterMs
     ? `waits ${inTime} after the attempt before it`
     : `waits for the one before it to stop, ${inTime} at most`
+}
+
+/** Why the pending task of a parked slot gets no node. The scheduler has no report on it. */
+export function parkedText(view: View, task: Task): string | undefined {
+  const home = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')
+  if (home === undefined || homesOfTask(view, task).length > 0 || !awaitsNode(view, task, home.id)) return undefined
+  return `waits for room on ${home.name}, which has the data of its image's VOLUME; make room there, or pause that node to start elsewhere without the data`
 }
 
 /** The reason that lists show for a prepared task in its restart delay. It has no countdown, so it changes only with the task. */

@@ -12,7 +12,7 @@ export { groupKeyOf, isHomeless, maySuit, nodeIsLost, type SpecReader, specReade
 export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { speaksAgainstNode } from './rank.js'
 export { obstacleFor, type PlacementOptions, type PlacementPlan, placementSteps, planPlacement, roomFor } from './scheduler.js'
-export { volumeGiverOf } from './staying.js'
+export { awaitsNode, volumeGiverOf } from './staying.js'
 export type { PlacementStep } from './step.js'
 export { couldRun, hasRoomFor, hasRoomInPlaceOf, type Stays } from './suitable.js'
 export { describeTurn, type Turn } from './turn.js'

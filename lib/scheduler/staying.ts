@@ -1,5 +1,7 @@
 /** Returns tasks to the nodes that have their slot's image volume, or their service's followers, if those nodes have room. Pure. */
 
+import { noResources } from '../model/resources.js'
+import type { ResolvedServiceSpec } from '../model/service.js'
 import { isTerminal, type Task } from '../model/task.js'
 import { lastRunOf } from '../store/nouns/volume/queries.js'
 import type { View } from '../store/view.js'
@@ -13,7 +15,7 @@ import { hasRoomInPlaceOf } from './suitable.js'
 export interface Staying {
   readonly tasks: readonly number[]
   readonly nodes: readonly string[]
-  /** The tasks that may go anywhere. A task in neither list waits until its predecessor has freed the room. */
+  /** The tasks that may go anywhere. A task in neither list waits for room on the node with its data. */
   readonly others: readonly number[]
 }
 
@@ -22,6 +24,18 @@ export function volumeGiverOf(view: View, task: Task): Task | undefined {
   const last = lastRunOf(view, task.service, task.slot)
   if (last === undefined || last.specVersion > (view.service(task.service)?.imageVolumesVersion ?? 0)) return undefined
   return last.observed === 'running' && last.desired === 'running' && task.desired === 'running' ? undefined : last
+}
+
+/**
+ * True if the task of a parked slot waits for this node, which has its data. A slot that had kept running would not have left
+ * because the node is slow to register, or because others want its room.
+ */
+export function awaitsNode(view: View, task: Task, id: string): boolean {
+  const [node, service, spec] = [view.node(id), view.service(task.service), view.spec(task.service, task.specVersion)]
+  if (node?.availability !== 'active' || node.state === 'down' || service === undefined || spec === undefined) return false
+  const fitsThere = (each: ResolvedServiceSpec): boolean =>
+    hasRoomInPlaceOf(view, service, each, { ...task, node: id, observed: 'shutdown' }, () => true)
+  return node.state !== 'ready' || (!fitsThere(spec) && fitsThere({ ...spec, task: { ...spec.task, reserve: noResources } }))
 }
 
 export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
@@ -47,7 +61,7 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
       table.give(row, group.spec, 1)
       tasks.push(handle)
       nodes.push(node)
-    } else if (giver === undefined || !freesRoom(giver, row)) others.push(handle)
+    } else if (giver === undefined ? !awaitsNode(view, task as Task, node) : !freesRoom(giver, row)) others.push(handle)
   }
   const rest = placeBesideFollowers(table, { ...group, tasks: others }, view, nowMs)
   return { tasks: [...tasks, ...rest.tasks], nodes: [...nodes, ...rest.nodes], others: rest.others }

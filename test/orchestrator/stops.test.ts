@@ -2,10 +2,11 @@ import t from 'tap'
 import { hasLostItsSlot } from '../../lib/manager/keepers/volume-keeper.js'
 import { unreadyWords } from '../../lib/model/health.js'
 import type { Task } from '../../lib/model/task.js'
-import { countOp, scalableOf } from '../../lib/orchestrator/index.js'
+import { countOp, decideCount, requestedRollback, scalableOf, waitsFor } from '../../lib/orchestrator/index.js'
 import { judgeStops } from '../../lib/orchestrator/stops/judge.js'
 import { Standings } from '../../lib/orchestrator/stops/standing.js'
-import { World } from './rollout/world.js'
+import { decide } from '../../lib/store/nouns/service/decide.js'
+import { restoreOps, World } from './rollout/world.js'
 
 const routes = [{ host: 'web.test' }]
 const update = { order: 'stop-first' } as const
@@ -20,6 +21,12 @@ function worldWith(shape = {}): World {
 function scaled(world: World, replicas: number): World {
   world.apply(countOp(world.web, replicas, 'load'))
   return world.run(10_000)
+}
+
+/** Acts as if the image had a VOLUME. */
+function withData(world: World): World {
+  world.tables.write({ kind: 'service', key: world.id, record: { ...world.web, imageVolumesVersion: 9 } })
+  return world
 }
 
 const slotsOf = (tasks: readonly Task[]) => tasks.map(({ slot }) => slot)
@@ -106,11 +113,61 @@ t.test('slots with data return to their nodes, the last to go first', async (t) 
   const { id, tables } = world
   const places = () => world.running(id).map(({ slot, node }) => `${slot} ${node}`)
   const [before, isLost] = [places(), (slot: number) => hasLostItsSlot(tables, { name: '', service: id, slot })]
-  tables.write({ kind: 'service', key: id, record: { ...world.web, imageVolumesVersion: 1 } })
+  withData(world)
   scaled(scaled(unready(world, 1, 2), 1), 0)
   t.same([places(), [1, 2, 3].filter(isLost)], [[], []])
   scaled(world, 1)
   t.same(places(), before.slice(2))
   scaled(world, 3)
   t.same([places(), world.web.parked], [before, undefined])
+})
+
+t.test('a restore starts the slot that ran, and not a parked one', async (t) => {
+  const world = scaled(unready(withData(worldWith({ autoscale })), 1, 3), 1)
+  world.apply(...restoreOps(world.tables, world.id))
+  for (const id of world.nodeIds) world.nodeState(id, 'ready')
+  t.same(runningSlots(world.run()), [2])
+})
+
+t.test('a parked slot waits for its node, and says so, until the node is paused', async (t) => {
+  const task = { command: ['true'], resources: { reserve: { cpus: 5 } } }
+  const world = scaled(withData(worldWith({ autoscale, task })), 0)
+  const { id, name } = world.named(world.web.parked?.[0]?.nodeName ?? '')
+  world.service('hog', { task, placement: { constraints: [`node.id == ${id}`] } })
+  world.run().nodeState(id, 'unknown')
+  t.same(runningSlots(scaled(world, 1)), [])
+  world.nodeState(id, 'ready')
+  t.match(
+    waitsFor(world.run().tables, world.tasks(world.id)[0] as Task, () => 0, world.nowMs),
+    `waits for room on ${name}`,
+  )
+  world.apply({ op: 'node.update', id, availability: 'pause' })
+  t.same(runningSlots(world.run()), [1])
+})
+
+t.test("a trial does not choose whose data an operator's scale gives up, and a rollback gives up none", async (t) => {
+  const lost = ({ tables, id }: World) => [1, 2, 3].filter((slot) => hasLostItsSlot(tables, { name: '', service: id, slot }))
+  t.same(lost(withData(worldWith()).deploy('v2').run(4_000).deploy('v2', { replicas: 2 }).run()), [3])
+  const world = scaled(
+    withData(worldWith({ replicas: 1 }))
+      .deploy('v2', { autoscale })
+      .run(),
+    3,
+  )
+  world.apply(...decide(world.tables, [requestedRollback(world.tables, world.web, undefined)]))
+  t.same([runningSlots(world.run()), lost(world)], [[1], []])
+})
+
+t.test('a task that accepts no connection does not count towards minRunning', async (t) => {
+  const world = worldWith({ replicas: 4, availability: { minRunning: 3 }, update: { ...update, parallelism: 0 } })
+  t.same(world.deploy('deaf').run(50_000).serving, ['deaf', 'v1', 'v1', 'v1'])
+  t.equal(world.run().rollout.phase, 'rolled-back')
+})
+
+t.test("a visitor starts the good version beside a sleeping stop-first service's bad one", async (t) => {
+  const world = scaled(worldWith({ autoscale }), 0).deploy('hangs').run(5_000)
+  const countAt = (requestsPerSecond: number) =>
+    decideCount(scalableOf(world.tables, world.web, world.nowMs, undefined)!, { requestsPerSecond }, undefined, 0).replicas
+  t.same([countAt(0), countAt(0.1)], [1, 2])
+  t.same([scaled(world, 2).serving, world.run().rollout.phase], [['v1'], 'rolled-back'])
 })

@@ -20,6 +20,8 @@ export interface Scalable {
   readonly least: number
   /** How many of the present replicas may not go now. It reads every task, so it is called only to shrink. */
   needed?(): number
+  /** The only slot tries a version that does not serve, and a second slot could run the last good version. */
+  readonly lacksStandIn?: boolean
   /** A version has yet to prove itself, which needs a replica. */
   readonly isOnTrial: boolean
   /** Why a node could not wake the service. */
@@ -57,13 +59,22 @@ const startupMs = 6_000
 /** An obstacle is recorded, and withdrawn, after this long. A shorter time would write an event for every start of a task. */
 const obstacleMs = 10_000
 
+const standIn: Recommendation = {
+  target: 'requestsPerSecond',
+  replicas: 2,
+  reason: 'clients wait, so the last good version starts beside the new one',
+}
+
 /** @param nowMs Any monotonic time. */
 export function decideCount(service: Scalable, load: Load, was: History | undefined, nowMs: number): Decision {
   const { autoscale, count, least } = service
   const { replicas } = count
   const before = historyAt(was, count, nowMs)
   if (replicas === 0) return decideAsleep(service, before)
-  const all = recommend({ ...service, replicas }, load)
+  const all = [
+    ...recommend({ ...service, replicas }, load),
+    ...(service.lacksStandIn && load.requestsPerSecond > 0 ? [standIn] : []),
+  ]
   const isCpuHigh = all.some((each) => each.target === 'cpu' && each.replicas > replicas)
   const cpuHighSinceMs = isCpuHigh ? (before.cpuHighSinceMs ?? nowMs) : undefined
   const isStartup = service.hasYoungTask && cpuHighSinceMs !== undefined && nowMs - cpuHighSinceMs < startupMs

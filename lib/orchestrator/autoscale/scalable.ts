@@ -5,7 +5,7 @@ import { leastAwake, type ScalingObstacle } from '../../model/autoscale.js'
 import { keyIn } from '../../model/lease.js'
 import { softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
-import { hasEnded, isProven } from '../../model/rollout.js'
+import { hasEnded, isProven, lastGood } from '../../model/rollout.js'
 import type { Service } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
 import { admitService } from '../../store/nouns/namespace/admit.js'
@@ -14,13 +14,16 @@ import { withReplicas } from '../../store/nouns/service/autoscale.js'
 import type { View } from '../../store/view.js'
 import { policyOf } from '../rollout/policy.js'
 import { judgeStops } from '../stops/judge.js'
-import { Standings } from '../stops/standing.js'
+import { Standings, standing } from '../stops/standing.js'
 import { isNodeAway, isServing } from '../task-facts.js'
 import type { Scalable } from './decide.js'
+import { hasSlotData } from './parking.js'
 import type { Backlog } from './recommend.js'
 
 /** A task counts as young for this long after it began to run. */
 const youngMs = 15_000
+/** A new version gets this long to serve by itself. With less, sound updates would start a second replica. */
+const ordinaryStartMs = 2_000
 /** For this long after growth, a rising rate of requests counts as the same surge. */
 export const surgeMs = 10_000
 
@@ -53,8 +56,10 @@ export function scalableOf(view: View, service: Service, nowMs: number, whySleep
       const bySlot = new Map([...view.tasksOfService(id)].filter(isServing).map((task) => [task.slot, task]))
       const { spared } = judgeStops(new Standings(view, service, nowMs), [...bySlot.values()], 'remove')
       // A stop-first trial needs a slot of its own, or it would take the place of the last good task.
-      return spared.length + Number(isRolling && order === 'stop-first')
+      return Math.max(1, spared.length) + Number(isRolling && order === 'stop-first')
     },
+    lacksStandIn:
+      isRolling && count.replicas === 1 && autoscale.max > 1 && lacksStandIn(new Standings(view, service, nowMs), nowMs),
     isOnTrial: isRolling || !isProven(service),
     whySleepless,
     overQuota(replicas) {
@@ -69,6 +74,15 @@ export function scalableOf(view: View, service: Service, nowMs: number, whySleep
       }
     },
   }
+}
+
+/** A second slot would have other data than the first, so it could not stand in for it. */
+function lacksStandIn(standings: Standings, nowMs: number): boolean {
+  const { view, service, spec } = standings
+  if (service.rollout?.rollback !== undefined || lastGood(service.kept) === undefined || hasSlotData(service, spec)) return false
+  const tasks = [...view.tasksOfService(service.id)]
+  const isSlow = tasks.some((task) => task.specVersion === service.specVersion && nowMs - task.createdAtMs >= ordinaryStartMs)
+  return isSlow && tasks.every((task) => standings.of(task) < standing.onTrial)
 }
 
 function backlogIn({ queues }: View, key: string): Backlog {

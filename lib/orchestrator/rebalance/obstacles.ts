@@ -1,10 +1,11 @@
 /** Decides whether a service's tasks may be moved at all, and at what pace. Pure. */
+
 import { claimsOfTask } from '../../model/port.js'
 import { hasEnded } from '../../model/rollout.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
-import { dataOf } from '../../model/volume.js'
 import { sharesOf } from '../../store/nouns/task/census.js'
 import type { View } from '../../store/view.js'
+import { hasSlotData } from '../autoscale/parking.js'
 import { movesAllowed, type Policy, policyOf } from '../rollout/policy.js'
 import { Freshness } from '../update.js'
 
@@ -50,12 +51,12 @@ export function obstacleOf(view: View, service: Service, spec: ResolvedServiceSp
   return { kind: 'budget', why: `its tasks stop first, and availability.minRunning ${policy.minRunning} lets none stop` }
 }
 
-function pinOf({ id, imageVolumesVersion }: Service, spec: ResolvedServiceSpec): string | undefined {
+function pinOf(service: Service, spec: ResolvedServiceSpec): string | undefined {
   const { mode, task, placement } = spec
   if (mode.job !== undefined) return 'the tasks of a job never move'
   if (mode.isGlobal) return 'the tasks of a global service never move'
   const writes = task.mounts?.some((mount) => mount.type !== 'tmpfs' && mount.readOnly !== true && mount.shared !== true)
-  if (writes || imageVolumesVersion !== undefined || dataOf(spec, id, 1).length > 0) return 'its tasks have data on their nodes'
+  if (writes || hasSlotData(service, spec)) return 'its tasks have data on their nodes'
   if (claimsOfTask(task).length > 0) return 'its tasks hold ports of their nodes'
   return placement.strategy === 'binpack' && placement.spread.length === 0 ? 'its strategy is binpack' : undefined
 }

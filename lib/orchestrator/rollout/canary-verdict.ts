@@ -1,7 +1,9 @@
 /** Decides whether a canary waits, fails or is promoted. Pure. */
+
 import { type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../model/canary.js'
 import { trafficDoubt, trafficFault, trafficText } from '../../model/canary-traffic.js'
 import { isFailing, isUnready } from '../../model/health.js'
+import { trialFromMs } from '../../model/rollout.js'
 import type { Task } from '../../model/task.js'
 import { isMeantToRun, isOver, isServing, nodeIsGone } from '../task-facts.js'
 import type { Canaries } from './canary-tasks.js'
@@ -64,7 +66,7 @@ export function canaryVerdict(
     return isMoving ? { type: 'waits', reason: startsText(canaries) } : { type: 'stuck', task }
   }
   if (course.port !== undefined && tasks.length > 0) return { type: 'waits', reason: course.port.why ?? startsText(canaries) }
-  const earliestMs = Math.max(service.rollout?.startedAtMs ?? 0, service.portCheck?.atMs ?? 0)
+  const earliestMs = trialFromMs(service, service.rollout?.startedAtMs ?? 0)
   const sinceMs = tasks.reduce((latest, { observedAtMs }) => Math.max(latest, observedAtMs), earliestMs)
   const isOnTrial = tally.waitsUntil(sinceMs + policy.monitorMs)
   if (canary.stage === 'starting')

@@ -71,13 +71,14 @@ export function versionFor(course: Course, { tasks }: Slot): number | undefined 
 function versionForLoad(course: Course, tasks: readonly Task[]): number | undefined {
   const { view, service, spec, policy, nowMs } = course
   const { rollout, kept, previous, autoscaled } = service
-  if (rollout?.phase !== 'updating' || rollout.done > 0 || policy.order !== 'start-first') return undefined
+  if (rollout?.phase !== 'updating' || rollout.done > 0) return undefined
   const good = lastGood(kept)?.specVersion
   // An operator who scales to zero around a deploy does not want the old version to run again.
   if (good === undefined || view.spec(service.id, good)?.source?.autoscale === undefined) return undefined
   if ((autoscaled ?? previous?.autoscale) === undefined || isSameProgram(view, service, spec, good)) return undefined
   const [first, second] = tasks.filter(({ desired }) => desired !== 'remove')
-  if (first === undefined) return good
+  // With stop-first, the first slot must try the new version.
+  if (first === undefined) return policy.order === 'start-first' || isOnTrial(course) ? good : undefined
   const isStarting = second === undefined && first.specVersion === good && rank(first.observed) < rank('running')
   return isStarting && nowMs < attemptEndMs(course, first) ? good : undefined
 }

@@ -5,6 +5,7 @@
  */
 
 import { isFailing } from '../../model/health.js'
+import { trialFromMs } from '../../model/rollout.js'
 import type { Task } from '../../model/task.js'
 import { hasRoomFor, hasRoomInPlaceOf, volumeGiverOf } from '../../scheduler/index.js'
 import { homesOfTask } from '../../store/nouns/volume/queries.js'
@@ -50,7 +51,7 @@ function isRelieved(course: Course, tally: Tally, { task, successor }: Exchange)
   if (!isServing(successor) || isFailing(successor)) return false
   if (mustLeave(view, task) && successor.specVersion === versionForMove(course, task)) return true
   if (port !== undefined && freshness.isCurrent(successor) && !freshness.isCurrent(task)) return false
-  return !tally.waitsUntil(successor.observedAtMs + overlapMs(policy, tally.total))
+  return !tally.waitsUntil(trialFromMs(course.service, successor.observedAtMs) + overlapMs(policy, tally.total))
 }
 
 /** Tasks that no other node can take stop at once, unless the drain holds them or the service needs them. */

@@ -14,7 +14,7 @@ import { policyOf } from './policy.js'
 
 /** A refusal is recorded from this age on. With less, every ordinary start would cost a write and show a complaint. */
 const quietMs = 3_000
-/** One task that accepts is enough. The tasks take turns, because perhaps only an elected one listens. */
+/** One task that accepts is enough. The tasks take turns, so that a few broken nodes fail no version. */
 const tasksPerRound = 4
 /** The pause grows with the task's age. A version that has failed may still begin to listen. */
 const pauseMs = { least: 50, most: 1_000, afterFailure: 5_000 }

@@ -1,7 +1,7 @@
 /** Sorts the slots of a service by what a rollout or a drain has to do with them, and counts them. Pure. */
 
 import { isFailing, isUnready } from '../../model/health.js'
-import { isUnderWay, type Rollout } from '../../model/rollout.js'
+import { isUnderWay, type Rollout, trialFromMs } from '../../model/rollout.js'
 import { isTerminal, type Task } from '../../model/task.js'
 import { waitsForData } from '../../model/volume.js'
 import { isHomeless } from '../../scheduler/index.js'
@@ -78,14 +78,12 @@ export class Tally implements Counts {
     this.total = count + newCount
     this.serving = count
     this.open = outdatedCount
-    this.done = count - outdatedCount
+    let older = count - outdatedCount
     for (const [sinceMs, slots] of recent) {
-      this.done -= slots
+      older -= slots
       if (slots > 0) this.#addRunning(sinceMs, slots)
     }
-    if (course.port === undefined) return
-    this.#addAwaitingPort(this.done)
-    this.done = 0
+    if (older > 0) this.#addRunning(Number.NEGATIVE_INFINITY, older)
   }
 
   add(place: Place): void {
@@ -136,21 +134,13 @@ export class Tally implements Counts {
   }
 
   #addRunning(sinceMs: number, slots: number): void {
-    const { policy, port } = this.#course
-    if (port !== undefined) {
-      this.#addAwaitingPort(slots)
-      return
-    }
-    if (this.waitsUntil(sinceMs + settleMs(policy))) this.settling += slots
-    if (this.waitsUntil(sinceMs + policy.monitorMs)) this.open += slots
+    const { service, policy, port } = this.#course
+    const [fromMs, awaitsPort] = [trialFromMs(service, sinceMs), port !== undefined]
+    // The leader's probes end that wait.
+    this.isMoving ||= awaitsPort
+    if (awaitsPort || this.waitsUntil(fromMs + settleMs(policy))) this.settling += slots
+    if (awaitsPort || this.waitsUntil(fromMs + policy.monitorMs)) this.open += slots
     else this.done += slots
-  }
-
-  /** The leader's probes end this wait. */
-  #addAwaitingPort(slots: number): void {
-    this.settling += slots
-    this.open += slots
-    this.isMoving ||= slots > 0
   }
 
   #addExchange(serving: Serving, successor: Task): void {

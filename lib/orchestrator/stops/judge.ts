@@ -32,7 +32,7 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
   const isBestNeeded = purpose === 'remove' || isLastThatWorks(standings, best, new Set(ranked.map(({ slot }) => slot)))
   let ready = policy.minRunning === 0 ? Number.POSITIVE_INFINITY : readySlotsOf(standings)
   const obstacleTo = (task: Task): string | undefined => {
-    if (standings.of(task) > standing.out && ready <= policy.minRunning)
+    if (standings.of(task) > standing.doubtful && ready <= policy.minRunning)
       return `${spec.name} has availability.minRunning ${policy.minRunning}, but only ${ready - 1} would keep running`
     if (task === best && isBestNeeded) return `${spec.name}.${task.slot} is the only task of ${spec.name} that works`
     const isBusy = purpose === 'remove' && standings.of(task) === standing.good && standings.hasLongJob(task)
@@ -46,7 +46,7 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
     if (obstacle !== undefined) spared.push(task)
     else {
       going.push(task)
-      if (standings.of(task) > standing.out) ready--
+      if (standings.of(task) > standing.doubtful) ready--
     }
   }
   return { going, spared, why, isOverBudget: why !== undefined && ready <= policy.minRunning }
@@ -77,16 +77,17 @@ function isLastThatWorks(standings: Standings, best: Task, leaving: ReadonlySet<
   return isWorthWaiting
 }
 
-/** Steady slots are only counted, unless a transfer may be about to stop them. */
+/** One slot stands for all steady slots of its version and node, unless a transfer may be about to stop some. */
 function readySlotsOf(standings: Standings): number {
   const { view, service, spec } = standings
   const census = view.census(service.id)
   const isReady = (slot: number): boolean =>
-    [...view.tasksOfSlot(service.id, slot)].some((task) => standings.of(task) > standing.out)
+    [...view.tasksOfSlot(service.id, slot)].some((task) => standings.of(task) > standing.doubtful)
   let count = [...census.unsteady.unordered].filter(isReady).length
-  for (const { node, steady } of sharesOf(census)) {
+  for (const { steady } of sharesOf(census)) {
+    const [first] = steady.unordered
     if (spec.task.mounts !== undefined) count += [...steady.unordered].filter(isReady).length
-    else if (view.node(node)?.state !== 'down') count += steady.size
+    else if (first !== undefined && isReady(first)) count += steady.size
   }
   return count
 }

@@ -2,7 +2,7 @@
 
 import { openCanaryOf } from '../../model/canary.js'
 import { isFailing, isUnready } from '../../model/health.js'
-import { hasEnded, restoresGood, wasGood } from '../../model/rollout.js'
+import { hasEnded, restoresGood, trialFromMs, wasGood } from '../../model/rollout.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
 import { type Task, taskId } from '../../model/task.js'
 import type { View } from '../../store/index.js'
@@ -51,7 +51,7 @@ export class Standings {
     const ofVersion = this.#byVersion.get(task.specVersion) ?? this.#ofVersion(task.specVersion)
     this.#byVersion.set(task.specVersion, ofVersion)
     if (ofVersion !== 'new') return ofVersion
-    if (this.#nowMs < task.observedAtMs + policy.monitorMs) return standing.onTrial
+    if (this.#nowMs < trialFromMs(service, task.observedAtMs) + policy.monitorMs) return standing.onTrial
     return openCanaryOf(service) === undefined ? standing.good : standing.canary
   }
 

@@ -79,6 +79,10 @@ t.test('a canary fails on errors that are unlikely by chance, or on its rate fro
   }
 })
 
+t.test('one error of the old version excuses no canary', async (t) => {
+  t.ok(trafficFault({ canary: { requests: 100, errors: 90 }, old: { requests: 1, errors: 1 } }, 0.05))
+})
+
 t.test('few canaries at their limit fail by chance, although each of their first 49 requests is judged', async (t) => {
   const random = seededRandom(7)
   const fails = (): boolean => {

@@ -72,3 +72,16 @@ t.test('a drain during a bad start-first update moves the good task', async (t) 
     t.same([seconds.indexOf(false), world.rollout.phase], [-1, 'rolled-back'], command)
   }
 })
+
+t.test('a version is monitored from its first connection', async (t) => {
+  const world = worldWith({ replicas: 1 }).deploy('late').run(33_000)
+  t.same([world.web.portCheck?.state, world.serving], ['accepted', ['v1', 'late']])
+  t.same(verdicts(world.deploy('v3')), ['good', 'unproven'])
+})
+
+t.test('an automatic rollback leaves out an added host port for which no node has room', async (t) => {
+  const ports = [{ name: 'http' }, { name: 'admin', published: 9_000, mode: 'host' }] as const
+  const world = worldWith({ ports: ports.slice(0, 1) }, { nodes: 2 })
+  world.deploy('v1', { ports }).run(1_000).deploy('v2', { ports }).run()
+  t.same([world.rollout.phase, world.serving], ['rolled-back', ['v1', 'v1', 'v1']])
+})

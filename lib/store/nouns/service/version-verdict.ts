@@ -2,7 +2,7 @@
 
 import { openCanaryOf } from '../../../model/canary.js'
 import { levelOf } from '../../../model/level.js'
-import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood } from '../../../model/rollout.js'
+import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood, trialFromMs } from '../../../model/rollout.js'
 import type { Service } from '../../../model/service.js'
 import { endedWithNode, stoppedMessage, wasDisplaced } from '../../../model/task.js'
 import type { View } from '../../view.js'
@@ -31,7 +31,7 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
   const latestMs = mustLast ? atMs - (service.spec.update?.monitorMs ?? defaultMonitorMs) : Number.POSITIVE_INFINITY
   const port = portWaitOf(view, service)
   if (port !== undefined) return hasFailed || port.hasFailed ? 'failed' : 'unproven'
-  if (runsHealthy(view, id, first, latestMs)) return 'good'
+  if (trialFromMs(service, latestMs) === latestMs && runsHealthy(view, id, first, latestMs)) return 'good'
   if (hasFailed) return 'failed'
   return rollout === undefined && hasCompleted(view, id) ? 'good' : 'unproven'
 }
