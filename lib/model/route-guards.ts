@@ -30,22 +30,38 @@ export function guardWarnings(was: ServiceSpec | undefined, now: ServiceSpec): r
   ]
 }
 
-/** Gives `restored` the guards of `present`, wherever it serves the same requests. */
-export function keepingGuards(present: ServiceSpec, restored: ServiceSpec): ServiceSpec {
-  const own = new Map(restored.routes?.map((route) => [routeKey(route), route]))
-  const routes = new Map(own)
-  for (const { key, before, after, guards } of guardChanges(present.routes, restored.routes)) {
+/** Gives `restored` the guards of `present`, wherever it serves the same requests. @param source The restored version as it was. */
+export function keepingGuards(present: readonly Route[] | undefined, restored: ServiceSpec, source: ServiceSpec): ServiceSpec {
+  const [routes, original] = [byKey(restored), byKey(source)]
+  // Routes that exist come first, because a new route copies the wider one that would have taken its requests.
+  const changes = guardChanges(present, restored.routes).toSorted((a, b) => Number(routes.has(b.key)) - Number(routes.has(a.key)))
+  for (const { key, before, after, guards } of changes) {
     // An open route below a guarded one returns as it was, if the restored version had that guard too.
-    const added = guards.filter((guard) => !isDeepStrictEqual(before[guard], own.get(routeKey(before))?.[guard]))
+    const wider = routeKey(before) === key ? undefined : original.get(routeKey(before))
+    const added = guards.filter((guard) => !isDeepStrictEqual(before[guard], wider?.[guard]))
     if (added.length === 0) continue
     routes.set(key, {
       // A password that stays must not travel in the clear.
       ...(before.tls && { tls: before.tls }),
-      ...(own.get(key) ?? narrowed(after, before)),
+      ...(routes.get(key) ?? narrowed(routes.get(routeKey(after)) ?? after, before)),
       ...Object.fromEntries(added.map((guard) => [guard, before[guard]])),
     })
   }
   return routes.size === 0 ? restored : { ...restored, routes: [...routes.values()] }
+}
+
+/** A route that returns with a version gets the guards that a wider route has gained apart from any version. */
+export function guardingReturned(present: ServiceSpec, restored: ServiceSpec, source: ServiceSpec): ServiceSpec {
+  const existing = byKey(present)
+  return keepingGuards(
+    restored.routes?.filter((route) => existing.has(routeKey(route))),
+    restored,
+    source,
+  )
+}
+
+function byKey({ routes }: ServiceSpec): Map<string, Route> {
+  return new Map(routes?.map((route) => [routeKey(route), route]))
 }
 
 function newOpenRoutes(was: readonly Route[] = [], now: readonly Route[] = []): readonly string[] {

@@ -5,7 +5,7 @@ import { refuseCycle } from '../../model/check-order.js'
 import { claimsOf } from '../../model/handover.js'
 import { claimsOfTask, collide } from '../../model/port.js'
 import type { RollbackCause } from '../../model/rollout.js'
-import { keepingGuards } from '../../model/route-guards.js'
+import { guardingReturned, keepingGuards } from '../../model/route-guards.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../model/service.js'
 import { changedSettings, haveSameTemplate } from '../../model/spec-settings.js'
 import { admitService } from '../../store/nouns/namespace/admit.js'
@@ -47,11 +47,14 @@ function bindsUntriedPort(good: ResolvedServiceSpec | undefined, { spec, refusal
 function restoredWith(view: View, service: Service, cause: RollbackCause, changes: readonly Carried[]): Restored {
   const { id, spec: present, kept } = service
   const source = view.spec(id, cause.to)?.source ?? present
-  const guarded = (some: readonly Carried[]) => checked(view, service, cause, keepingGuards(present, carrySettings(source, some)))
+  const guarded = (some: readonly Carried[]) =>
+    checked(view, service, cause, keepingGuards(present.routes, carrySettings(source, some), source))
   const isRescue = cause.failure !== undefined
   // A guard comes off only if somebody reads the warning, and the record shows that the guard came with a version.
   const mayOpen = !isRescue && kept?.find(({ specVersion }) => specVersion === cause.to)?.isTracked
-  const whole = mayOpen ? checked(view, service, cause, carrySettings(source, changes)) : guarded(changes)
+  const whole = mayOpen
+    ? checked(view, service, cause, guardingReturned(present, carrySettings(source, changes), source))
+    : guarded(changes)
   if (whole.refusal === undefined || (!isRescue && whole.refusal.code === 'ERR_SKEIN_OVER_QUOTA')) return whole
   // The version's own routes, ports or dependencies may be impossible by now. A rescue then leaves the present ones.
   const fallbacks = isRescue ? [[], ['routes'], ['ports'], ['dependsOn'], ['routes', 'ports', 'dependsOn']] : [[]]

@@ -38,7 +38,13 @@ const two = (options = {}) => ({
     { host: 'b.test', ...options },
   ],
 })
-const admin = { routes: [{ host }, { host, path: '/admin', allow }] }
+const paths = (root: object, below: object) => ({
+  routes: [
+    { host, ...root },
+    { host, path: '/admin', ...below },
+  ],
+})
+const [admin, limited] = [paths({}, { allow }), route({ rateLimit: { requests: 5 } })]
 const others = {
   drainMs: 5,
   priority: 1,
@@ -58,6 +64,23 @@ const cases: Readonly<Record<string, readonly [Fields, readonly Step[], Fields]>
   'a failure leaves the guard of the same write': [open, [{ ...bad, ...route({ allow, compress: true }) }, 'settle'], guarded],
   'a failure brings a removed guard back': [guarded, [{ ...bad, ...open }, 'settle'], {}],
   'a guarded path does not fall to an open route': [open, [{ ...v2, ...admin }, 'abort'], admin],
+  'a path that an abort returns gets the later guard above it': [
+    paths({}, {}),
+    [{ ...v2, ...open }, guarded, 'abort'],
+    paths({ allow }, { allow }),
+  ],
+  'a path that a rollback returns gets the later guard above it': [
+    paths({}, {}),
+    [{ ...v2, ...open }, guarded, 'back'],
+    paths({ allow }, { allow }),
+  ],
+  'a path that was open below a guard returns open': [paths({ allow }, {}), [{ ...v2, ...guarded }, 'abort'], {}],
+  'a path that stays gets no outdated guard': [
+    route({ deny: ['10.1.0.0/16'] }),
+    [{ ...v2, ...paths({ deny: ['10.2.0.0/16'] }, { allow }) }, 'abort'],
+    paths({ deny: ['10.2.0.0/16'] }, { deny: ['10.2.0.0/16'], allow }),
+  ],
+  'a failure leaves a rate limit': [open, [{ ...bad, ...limited }, 'settle'], limited],
   'a removed guard stays removed': [guarded, [v2, open, 'abort'], open],
   'a removed route stays removed': [two(), [v2, open, 'back'], open],
   'the target goes back under a later guard': [
