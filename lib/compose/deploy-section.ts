@@ -127,6 +127,7 @@ function policyReader<Action extends string, Canary>(readAction: Reader<Action>,
     monitor: readDuration,
     max_failure_ratio: readRatio,
     'x-skein-progress-deadline': readDuration,
+    'x-skein-skip-port-check': readFlag,
     'x-skein-canary': readOwnCanary,
   })
   return (field: Field, findings: Findings) => {
@@ -139,6 +140,7 @@ function policyReader<Action extends string, Canary>(readAction: Reader<Action>,
       monitorMs: given.monitor,
       maxFailureRatio: given.max_failure_ratio,
       progressDeadlineMs: given['x-skein-progress-deadline'],
+      skipPortCheck: given['x-skein-skip-port-check'],
       canary: given['x-skein-canary'],
     })
   }

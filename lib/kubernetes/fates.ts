@@ -144,6 +144,7 @@ const spec: Fates<Omit<ServiceSpec, 'task'>> = {
     delayMs: true,
     monitorMs: true,
     progressDeadlineMs: true,
+    skipPortCheck: true,
     onFailure: (action) => action !== 'pause' && byHand,
     maxFailureRatio: (ratio) => ratio > 0 && byHand,
     canary: () => 'a Deployment has no canary; Argo Rollouts and Flagger add one',

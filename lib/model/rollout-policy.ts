@@ -24,16 +24,18 @@ export interface UpdatePolicy {
   /** The part of all slots that may fail before `onFailure` applies, from 0 (default) to 1. */
   readonly maxFailureRatio?: number
   /**
-   * Milliseconds in which a started task must get healthy. Default: 60,000, or as long as its health check allows; a rollback
-   * follows the restored version's `update`.
+   * Milliseconds in which a started task must get healthy, and then accept a connection on its routed ports. Default: 60,000, or as
+   * long as its health check allows; a rollback follows the restored version's `update`.
    */
   readonly progressDeadlineMs?: number
+  /** Takes a version for good although its routed ports accept no connection, as where only an elected task listens. Default false. */
+  readonly skipPortCheck?: boolean
   /** Tries each new version on a few tasks and a share of the requests, before it replaces the others. */
   readonly canary?: CanaryPolicy
 }
 
 /** `order`, `monitorMs` and `progressDeadlineMs` default to the update policy of the version that is restored. */
-export interface RollbackPolicy extends Omit<UpdatePolicy, 'onFailure' | 'canary'> {
+export interface RollbackPolicy extends Omit<UpdatePolicy, 'onFailure' | 'skipPortCheck' | 'canary'> {
   /** What follows a failure. A rollback never rolls back. Default 'pause'. */
   readonly onFailure?: 'pause' | 'continue'
 }

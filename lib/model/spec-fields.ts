@@ -552,6 +552,7 @@ const pace = {
 
 const update = {
   ...pace,
+  skipPortCheck: { level: 6, change: 'keep', tenant: true, schema: flag() },
   canary: { level: 5, change: 'keep', tenant: true, fields: canary },
 } as const satisfies Table<UpdatePolicy>
 

@@ -49,7 +49,9 @@ t.test('a stack with Traefik labels answers on port 80, and why looks into its c
   )
   t.match(await skein('service', 'hold', 'shop_web', '--for', '1s'), /^exit 0\nshop_web is held/)
   const added = ['--route-add', 'host=shy.localhost,port=81', '--route-add', 'host=deaf.localhost,port=82']
-  t.match(await skein('service', 'update', 'shop_web', ...added), /^exit 0/)
+  const update = (flag: string) => skein('service', 'update', 'shop_web', ...added, flag)
+  t.match(await update('--update-progress-deadline=10s'), /^exit 3.*accepted no connection.*bound to localhost/s)
+  t.match(await update('--update-skip-port-check'), /^exit 0/)
   t.match(await skein('why', 'http://shy.localhost'), /^exit 1.*bound to localhost.*first broken step: port/s)
   t.match((await peer.why('deaf.localhost')).broken?.text, /nobody listens on port 82; the container listens on .*8080/)
   t.equal((await peer.why('web.localhost')).broken, undefined)

@@ -25,6 +25,7 @@ export const healthSettings: readonly Setting[] = [
 
 export const rolloutSettings: readonly Setting[] = [
   ...policySettings('update', ['rollback', 'pause', 'continue']),
+  toggle('update-skip-port-check', 'update.skipPortCheck', 'accept a version whose routed port does not listen'),
   value('canary-replicas <n>', 'update.canary.replicas', 'tasks that try a new version first, or all', {
     parse: (text) => (text === 'all' ? text : asCount.parse(text)),
     show: String,

@@ -9,7 +9,7 @@ import { specFields } from '../../model/spec-fields.js'
 import type { Task } from '../../model/task.js'
 import { defaultOrder } from '../../model/update-order.js'
 
-export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism' | 'canary'>> {
+export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {
   /** Undefined: one slot first, then as many as are done. Infinity: all. */
   readonly parallelism: number | undefined
   readonly minRunning: number

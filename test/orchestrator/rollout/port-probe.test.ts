@@ -57,8 +57,12 @@ t.test('a version that was good at level 5 stays good, and a rollback returns to
   t.same(verdicts(world), ['good', 'failed'])
 })
 
-t.test('a route that only redirects needs no listener, and neither does a port without a route', async (t) => {
-  for (const shape of [{ routes: [{ host: 'web.test', redirectTo: 'www.test' }] }, { routes: [], ports: [{ name: 'http' }] }])
+t.test('no listener is needed for a redirect, for a port without a route, or with skipPortCheck', async (t) => {
+  for (const shape of [
+    { routes: [{ host: 'web.test', redirectTo: 'www.test' }] },
+    { routes: [], ports: [{ name: 'http' }] },
+    { update: { skipPortCheck: true } },
+  ])
     t.equal(worldWith(shape).deploy('deaf').run().rollout.phase, 'completed')
 })
 

@@ -15,7 +15,7 @@ export interface PortWait extends Partial<Pick<PortCheck, 'task' | 'why'>> {
 export function portWaitOf(view: View, service: Service): PortWait | undefined {
   const { rollout, portCheck } = service
   if (levelOf(view.cluster) < 6 || isProven(service) || restoresGood(service)) return undefined
-  if (routedPortsOf(view, service).length === 0) return undefined
+  if (service.spec.update?.skipPortCheck || routedPortsOf(view, service).length === 0) return undefined
   if (portCheck === undefined || portCheck.specVersion < (rollout?.specVersion ?? 1)) return { hasFailed: false }
   const { state, task, why, atMs } = portCheck
   if (state === 'accepted') return undefined
