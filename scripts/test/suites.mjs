@@ -14,7 +14,7 @@ const named = {
   mutants,
   bench: ['bench/'],
   prose: ['prose', 'raft/readme', 'overlay/readme'],
-  release: [...moreSeeds, ...mutants],
+  release: [...moreSeeds, ...mutants, 'pairs/all/'],
 }
 
 /** `quick` is the pure part of `main`. */
@@ -80,6 +80,7 @@ const simulations = [
   'overlay/swim/swim-runner',
   'overlay/swim/sync-budget',
   'overlay/swim/targets',
+  'pairs/played',
   'peer/discovery/network-gossip',
   'peer/keys/certificate-renewal',
   'peer/membership/peer-membership',

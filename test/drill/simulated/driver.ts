@@ -10,15 +10,15 @@ import { engineLostMessage } from '../../../lib/model/task.js'
 import { type Container, isRunning } from './engine.js'
 import { engineStoreOf } from './engine-store.js'
 import type { Host } from './host.js'
-import { programOf } from './programs.js'
+import type { Site } from './site.js'
+import { chooseSlotVolume, dropSuperseded } from './slot-volumes.js'
 import { dataCallsOf, type TransferParts } from './transfers.js'
 import { unitOf } from './unit.js'
-import type { World } from './world.js'
 
 export class PretendedDriver implements RuntimeDriver {
   readonly name = 'docker'
   readonly store: EngineStore
-  readonly #world: World
+  readonly #world: Site
   readonly #host: Host
   readonly #clock: Clock
   readonly #leader: EngineStoreHost
@@ -26,7 +26,7 @@ export class PretendedDriver implements RuntimeDriver {
   /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
   readonly #tasks = new Set<string>()
 
-  constructor(world: World, host: Host, clock: Clock, leader: EngineStoreHost, confirm: TransferParts['confirm']) {
+  constructor(world: Site, host: Host, clock: Clock, leader: EngineStoreHost, confirm: TransferParts['confirm']) {
     this.#world = world
     this.#host = host
     this.#clock = clock
@@ -44,7 +44,7 @@ export class PretendedDriver implements RuntimeDriver {
   attach({ statusChanged }: DriverHost): void {
     let known = this.status().trouble
     this.#host.engine.observe(() =>
-      this.#clock.after(this.#world.time.between(10, 1_000), () => {
+      this.#clock.after(this.#world.takesMs(10, 1_000), () => {
         this.#sweep()
         if (known !== this.status().trouble) statusChanged()
         known = this.status().trouble
@@ -67,14 +67,25 @@ export class PretendedDriver implements RuntimeDriver {
     const source = mount?.type === 'tmpfs' ? undefined : mount?.source
     this.#refuseInTrouble()
     await this.#pull(task.spec.image ?? '', signal)
-    const existing = source === undefined || this.#isOld ? [] : await this.#admitted(task, signal)
-    await pauseOrThrow(this.#clock, this.#world.time.between(20, 300), signal)
+    const program = this.#world.programOf(task)
+    const paths = program.volumePath === undefined ? [] : [program.volumePath]
+    const existing = (source ?? paths[0]) === undefined || this.#isOld ? [] : await this.#admitted(task, paths, signal)
+    await pauseOrThrow(this.#clock, this.#world.takesMs(20, 300), signal)
     this.#refuseInTrouble()
     if (existing.some((path) => !engine.data.has(path))) throw new Error('bind source path does not exist')
     // An earlier start of this peer may have prepared the same task.
     for (const each of this.#own()) if (each.task === task.id) engine.containers.delete(each)
-    const facts = { task: task.id, node: this.#leader.node, service: task.service, program: programOf(task), source }
-    return this.#unit(engine.create(facts, this.#isOld ? undefined : this.#leader.cluster))
+    const wanted = this.#own().filter((each) => this.#tasks.has(each.task))
+    const held = chooseSlotVolume(engine, task, this.#leader, paths, wanted)
+    const facts = {
+      task: task.id,
+      node: this.#leader.node,
+      service: task.service,
+      slot: Number(task.slot),
+      program,
+      source: held?.source ?? source,
+    }
+    return this.#unit(engine.create(facts, this.#isOld ? undefined : this.#leader.cluster, held?.labels))
   }
 
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
@@ -93,16 +104,16 @@ export class PretendedDriver implements RuntimeDriver {
   async #pull(image: string, signal: AbortSignal): Promise<void> {
     const { engine } = this.#host
     if (engine.images.has(image)) return
-    await pauseOrThrow(this.#clock, this.#world.time.between(100, 1_500), signal)
+    await pauseOrThrow(this.#clock, this.#world.takesMs(100, 1_500), signal)
     if (!this.#world.reachesRegistry(engine.host)) throw new Error(`image ${image}: the registry cannot be reached`)
     engine.images.add(image)
   }
 
   /** Resolves with the paths that the engine must not create. */
-  async #admitted({ id }: Assigned, signal: AbortSignal): Promise<readonly string[]> {
+  async #admitted({ id }: Assigned, paths: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
     for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
       try {
-        const admission = await this.#leader.admit(id, [], signal)
+        const admission = await this.#leader.admit(id, paths, signal)
         if (admission.type === 'go') return admission.existing
       } catch (error) {
         if (!(error instanceof SkeinError)) this.#world.judge.escaped(error)
@@ -116,7 +127,7 @@ export class PretendedDriver implements RuntimeDriver {
     const { engine } = this.#host
     this.#tasks.add(container.task)
     const isInTheWay = (other: Container): boolean =>
-      other.service === container.service && isRunning(other) && !this.#tasks.has(other.task)
+      other.service === container.service && other.source === container.source && isRunning(other) && !this.#tasks.has(other.task)
     return unitOf(engine, container, this.#clock, {
       awaitPredecessors: async (signal) => {
         while (container.source !== undefined && this.#own().some(isInTheWay)) await pauseOrThrow(this.#clock, 250, signal)
@@ -124,6 +135,7 @@ export class PretendedDriver implements RuntimeDriver {
       release: () => {
         this.#tasks.delete(container.task)
         this.#sweep()
+        if (engine.isUp) dropSuperseded(engine, container)
       },
     })
   }

@@ -1,11 +1,13 @@
 /** What a pretended engine answers the leader about its images and data. */
 import { createHash } from 'node:crypto'
+import { SkeinError } from '../../../lib/base/errors.js'
 import type { DataFinding, EngineStore, EngineStoreHost } from '../../../lib/drivers/engine-store.js'
 import { isPath } from '../../../lib/model/volume.js'
 import { type Engine, isRunning } from './engine.js'
-import type { World } from './world.js'
+import type { Site } from './site.js'
+import { listSlotVolumes } from './slot-volumes.js'
 
-export function engineStoreOf(world: World, engine: Engine, { cluster, node }: EngineStoreHost): EngineStore {
+export function engineStoreOf(world: Site, engine: Engine, { cluster, node }: EngineStoreHost): EngineStore {
   const unused = (): never => {
     throw new Error('the shop needs no such call')
   }
@@ -37,11 +39,15 @@ export function engineStoreOf(world: World, engine: Engine, { cluster, node }: E
           isOurs: data.cluster === cluster,
           identity: String(data.id),
         })),
-    listSlotVolumes: async () => [],
+    listSlotVolumes: async () => listSlotVolumes(engine),
     pruneImages: async () => ({ isDone: true }),
     checkHost: async () => [],
     isInsecure: async () => false,
-    removeVolume: unused,
+    removeVolume: async ({ name }) => {
+      if (!engine.removeVolume(name))
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', `volume ${name} is in use`, { what: 'volume' })
+      return null
+    },
     checkLogin: unused,
     startBuild: unused,
     feedBuild: unused,

@@ -1,8 +1,8 @@
 /** A pretended container engine with its images and data. It outlives the peer, and the judge looks at it. */
 import { type Deferred, deferred } from '../../../lib/base/deferred.js'
 import type { HostName } from '../steps.js'
-import { behaviourOf, type Program } from './programs.js'
-import type { World } from './world.js'
+import type { Program } from './programs.js'
+import type { Site } from './site.js'
 
 /** A volume or a directory. A namesake that is made later is another object. */
 export interface Data {
@@ -12,16 +12,21 @@ export interface Data {
   isEmpty: boolean
   /** Stands for the content. A container changes it when it starts and when it ends, and a copy has the same. */
   content: number
+  /** Set for an image's own VOLUME. */
+  readonly labels?: Readonly<Record<string, string>>
 }
 
 export interface Container {
   readonly task: string
   readonly node: string
   readonly service: string
+  readonly slot: number
   readonly program: Program
   /** The volume's name, or the path. */
   readonly source: string | undefined
   state: 'created' | 'starting' | 'healthy' | 'stopping' | 'exited'
+  /** The command `ready` fails in it. */
+  isUnready?: boolean
   endedWithEngine: boolean
   readonly exit: Deferred<number>
 }
@@ -35,11 +40,11 @@ export class Engine {
   readonly containers = new Set<Container>()
   readonly images = new Set<string>()
   readonly data = new Map<string, Data>()
-  readonly #world: World
+  readonly #world: Site
   readonly #observers = new Set<() => void>()
   isUp = true
 
-  constructor(world: World, host: HostName) {
+  constructor(world: Site, host: HostName) {
     this.#world = world
     this.host = host
   }
@@ -49,10 +54,20 @@ export class Engine {
     return () => void this.#observers.delete(changed)
   }
 
-  create(facts: Pick<Container, 'task' | 'node' | 'service' | 'program' | 'source'>, cluster: string | undefined): Container {
+  create(
+    facts: Pick<Container, 'task' | 'node' | 'service' | 'slot' | 'program' | 'source'>,
+    cluster: string | undefined,
+    labels?: Data['labels'],
+  ): Container {
     const { source } = facts
     if (source !== undefined && !this.data.has(source)) {
-      this.data.set(source, { id: this.#world.serial(), cluster, isEmpty: true, content: this.#world.serial() })
+      this.data.set(source, {
+        id: this.#world.serial(),
+        cluster,
+        isEmpty: true,
+        content: this.#world.serial(),
+        ...(labels && { labels }),
+      })
       this.#world.tell(`${this.host}: ${source} is created`)
     }
     const container: Container = { ...facts, state: 'created', endedWithEngine: false, exit: deferred<number>() }
@@ -63,16 +78,14 @@ export class Engine {
   start(container: Container): void {
     const { time, judge } = this.#world
     const data = this.data.get(container.source ?? '')
-    if (data !== undefined) judge.data.mounted(this, container, data)
+    if (data !== undefined) judge.mounted(this, container, data)
     this.#write(container)
     this.#enter(container, 'starting', 'starts')
-    const { afterMs, outcome } = behaviourOf(container.program, time)
+    const { afterMs, outcome, work } = this.#world.behaviourOf(container.program, this.host)
     time.clock.after(afterMs, () => {
       if (container.state !== 'starting' || outcome === 'hangs') return
       if (outcome === 'serves') return this.#enter(container, 'healthy', 'is healthy')
-      const hasWorked = outcome === 'completes' && this.#world.reaches(this.host, 'db')
-      if (hasWorked) judge.completed.push(container.program)
-      this.#exit(container, hasWorked ? 0 : 1)
+      this.#exit(container, outcome === 'completes' && work?.() ? 0 : 1)
     })
   }
 
@@ -80,7 +93,14 @@ export class Engine {
     if (container.state === 'stopping' || !isRunning(container)) return
     const code = container.state === 'healthy' ? 0 : 143
     this.#enter(container, 'stopping', undefined)
-    this.#world.time.clock.after(this.#world.time.between(20, 800), () => this.#exit(container, code))
+    this.#world.time.clock.after(this.#world.takesMs(20, 800), () => this.#exit(container, code))
+  }
+
+  /** Returns false if a container holds the volume. */
+  removeVolume(name: string): boolean {
+    if ([...this.containers].some(({ source }) => source === name)) return false
+    if (this.data.delete(name)) this.#world.tell(`${this.host}: ${name} is removed`)
+    return true
   }
 
   /** Ends every container at once. */
@@ -118,7 +138,7 @@ export class Engine {
     container.state = state
     if (state === 'healthy') this.#world.healed.push(container)
     const { name, version } = container.program
-    if (words !== undefined) this.#world.tell(`${this.host}: ${name} (${version}) ${words}`)
+    if (words !== undefined) this.#world.tell(`${this.host}: ${name}.${container.slot} (${version}) ${words}`)
     this.#world.judge.look()
   }
 }

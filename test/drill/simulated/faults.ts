@@ -3,42 +3,18 @@ import { isSkeinError } from '../../../lib/base/errors.js'
 import type { Fault } from '../steps.js'
 import type { Host } from './host.js'
 import type { Operator } from './operator.js'
+import { interrupt } from './outages.js'
 import { joinAgain, restoreCluster } from './renewals.js'
 
 export async function inflict(operator: Operator, fault: Fault, host: Host): Promise<void> {
   const { world } = operator
-  const repairAfter = async (ms: number, repair: () => void): Promise<void> => {
-    await operator.sleep(ms)
-    repair()
-  }
-  switch (fault.kind) {
-    case 'restart-peer':
-      if (fault.tasks === 'crash') return await repairAfter(world.time.between(2_300, 3_500), host.killPeer())
-      return await repairAfter(world.time.between(300, 1_500), await host.stopPeer(fault.tasks))
-    case 'restart-engine':
-      return await repairAfter(world.time.between(1_000, 6_000), host.stopEngine())
-    case 'reboot': {
-      const allowPeer = await host.stopPeer(host.usualStop)
-      const repair = host.cutPower()
-      allowPeer()
-      return await repairAfter(world.time.between(2_000, 10_000), repair)
-    }
-    case 'power-cut':
-      return await repairAfter(fault.seconds * 1_000, host.cutPower())
-    case 'cut-cable':
-      return await repairAfter(fault.seconds * 1_000, world.cutCable(host.name))
-    case 'fill-disk':
-      return await repairAfter(fault.seconds * 1_000, host.fillDisk())
-    case 'registry-away':
-      world.registryOutages++
-      return await repairAfter(fault.seconds * 1_000, () => world.registryOutages--)
-    case 'reinstall': {
-      const repair = host.cutPower()
-      host.destroyDisk()
-      await repairAfter(Math.max(operator.rejoinAfterMs, world.time.between(2_000, 10_000)), repair)
-      return await replaceNode(operator, host)
-    }
-  }
+  if (fault.kind !== 'reinstall') return await interrupt(world, fault, host)
+  const repair = host.cutPower()
+  world.judge.data.destroyed(host.engine)
+  host.destroyDisk()
+  await operator.sleep(Math.max(operator.rejoinAfterMs, world.time.between(2_000, 10_000)))
+  repair()
+  await replaceNode(operator, host)
 }
 
 /** Both lost hosts wait for one restore, which joins all hosts. */

@@ -9,8 +9,8 @@ import { bindingBytes, provePossession } from '../../../lib/security/possession.
 import { Directory, raftDir } from './directory.js'
 import type { Host } from './host.js'
 import type { Peer } from './peer.js'
+import type { Site } from './site.js'
 import { epochMs } from './time.js'
-import type { World } from './world.js'
 
 /** Stands for the key of a passphrase, which takes longer to derive than a year to play. */
 export const backupKey = { salt: new Uint8Array(16), key: new Uint8Array(32).fill(7) }
@@ -25,7 +25,7 @@ export async function clusterKeys(count: number): Promise<PlannedFounder[]> {
 }
 
 /** Three managers found the cluster together. Its level then rises to that of their release. */
-export function found({ hosts, time }: World, { cluster, dataKey, access, keys }: PlannedFounder): void {
+export function found({ hosts, time }: Site, { cluster, dataKey, access, keys }: PlannedFounder): void {
   const members = shuffle(time.random, hosts).map(({ name, address }, at) => {
     const id = makeId(time.random)
     const subject = { cluster, role: 'manager', id } as const
@@ -40,7 +40,7 @@ export function found({ hosts, time }: World, { cluster, dataKey, access, keys }
 }
 
 /** Asks the leader once. @throws as `JoinServer.join` */
-export async function join({ time }: World, { name, address }: Host, { manager }: Peer): Promise<Directory> {
+export async function join({ time }: Site, { name, address }: Host, { manager }: Peer): Promise<Directory> {
   const { keys } = (planned[0] as PlannedFounder).keys
   const [id, binding, { publicKey }] = [makeId(time.random), new Uint8Array(bindingBytes), keys]
   const { secret } = parseJoinString(manager.invite('manager')).token
@@ -51,7 +51,7 @@ export async function join({ time }: World, { name, address }: Host, { manager }
 }
 
 /** What `restoreBackup` does, without its files. */
-export async function restore({ time }: World, { name }: Host, backup: Uint8Array, keys: PlannedFounder): Promise<Directory> {
+export async function restore({ time }: Site, { name }: Host, backup: Uint8Array, keys: PlannedFounder): Promise<Directory> {
   const { cluster, dataKey, node } = keys
   const line = backup.subarray(0, headBytes)
   const founder = { ...keys, node: { ...node, name }, nowMs: time.clock.wallMs(), random: time.random }

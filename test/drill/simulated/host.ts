@@ -4,7 +4,7 @@ import type { HostName } from '../steps.js'
 import type { Directory } from './directory.js'
 import { Engine } from './engine.js'
 import { Peer } from './peer.js'
-import type { World } from './world.js'
+import type { Site } from './site.js'
 
 export type Tasks = 'keep-tasks' | 'stop-tasks'
 
@@ -14,7 +14,7 @@ export class Host {
   readonly name: HostName
   readonly address: string
   readonly writeMs: number
-  readonly #world: World
+  readonly #world: Site
   /** Whether the peer runs with `--keep-tasks`, which decides what a failing peer does. */
   readonly usualStop: Tasks
   engine: Engine
@@ -26,7 +26,7 @@ export class Host {
   #stopped: Promise<void> | undefined
   #killed = (): void => undefined
 
-  constructor(world: World, name: HostName) {
+  constructor(world: Site, name: HostName) {
     this.#world = world
     this.name = name
     this.address = `${name}:7946`
@@ -104,7 +104,6 @@ export class Host {
 
   /** Only while the power is cut. */
   destroyDisk(): void {
-    this.#world.judge.data.destroyed(this.engine)
     this.directory = undefined
     this.engine = new Engine(this.#world, this.name)
     this.engine.halt()

@@ -5,12 +5,13 @@ import { runs } from './judge-truth.js'
 import type { Operator } from './operator.js'
 import { servers } from './programs.js'
 import type { Files } from './shop.js'
+import type { Site } from './site.js'
 import type { World } from './world.js'
 
 const quietMs = 5_000
 
 /** What keeps the cluster from being whole: three serving peers that all vote. */
-export function clusterUnrest({ hosts, leader }: World): string | undefined {
+export function clusterUnrest({ hosts, leader }: Site): string | undefined {
   const absent = hosts.find(({ peer }) => !peer?.isServing)
   if (absent !== undefined) return `the peer of ${absent.name} has no session`
   const manager = leader?.peer?.manager

@@ -1,6 +1,6 @@
 /** Keeps the first broken promise. The files that begin with `judge-` hold the promises, and look at the engines. */
 import { deferred } from '../../../lib/base/deferred.js'
-import type { Logger } from '../../../lib/base/logger.js'
+import type { Container, Data, Engine } from './engine.js'
 import { DataJudge } from './judge-data.js'
 import { ServiceJudge } from './judge-service.js'
 import type { Program } from './programs.js'
@@ -39,14 +39,7 @@ export class Judge {
     this.service.look()
   }
 
-  /** A peer logs an error only for what it does not expect. */
-  loggerOf(host: string): Logger {
-    const words = (facts: object, message: string): string => `${host}: ${message} ${JSON.stringify(facts)}`
-    return {
-      debug: () => undefined,
-      info: () => undefined,
-      warn: (facts, message) => this.#world.tell(words(facts, message)),
-      error: (facts, message) => this.breaks('rest', words(facts, message)),
-    }
+  mounted(engine: Engine, container: Container, data: Data): void {
+    this.data.mounted(engine, container, data)
   }
 }

@@ -70,7 +70,7 @@ export class PeerLinks implements Socket<Far> {
         await pause(this.clock, finding === 'silent' ? 1_000 : 2)
         return finding
       },
-      // Gossip, logs, blobs and state machines take no part, and proxies only count for canaries and the kiosk.
+      // Gossip, logs, blobs and state machines take no part.
       askShelf: () => Promise.reject(unreachable('shelf')),
       bulk: undefined as never,
       rows: { rows: () => [], watch: noRows, ageMs: nothing },
@@ -78,9 +78,8 @@ export class PeerLinks implements Socket<Far> {
       endpoints: () => [],
       async *localLogs() {},
       async *remoteLogs() {},
-      askProxy: async (to, { type }, signal) => {
-        if (type !== 'canaries' && type !== 'idle') throw unreachable('proxy')
-        const answer = async (peer: Peer) => peer.askProxy()
+      askProxy: async (to, request, signal) => {
+        const answer = async (peer: Peer) => peer.proxy.answer(request) ?? Promise.reject(unreachable('proxy'))
         return await (to === this.node ? answer(self) : this.#to(to).call(answer, { deadlineMs: 4_000, signal }))
       },
       acme: undefined,

@@ -15,25 +15,22 @@ import { PretendedDriver } from './driver.js'
 import type { Host } from './host.js'
 import { PretendedMembership } from './membership.js'
 import { PeerLinks } from './peer-links.js'
-import { PretendedProxy } from './proxy.js'
+import type { Site, SiteProxy } from './site.js'
 import type { ProcessClock } from './time.js'
-import type { World } from './world.js'
 
-/** An election takes the usual one to two seconds. The usual ten ticks a second would double the cost of a seed. */
-const raftTimes = { tickMs: 333, electionTicks: 3 }
 const previousSoftware = { version: '0.4.0', level: 4 }
 
 export class Peer {
   readonly node: string
   readonly links: PeerLinks
+  readonly proxy: SiteProxy
   /** Resolves with the error if the peer cannot go on. */
   readonly failed = deferred<unknown>()
-  readonly #world: World
+  readonly #world: Site
   readonly #host: Host
   readonly #directory: Directory
   readonly #clock: ProcessClock
   readonly #driver: PretendedDriver
-  readonly #proxy: PretendedProxy
   readonly #caller: OwnCaller
   readonly #membership: PretendedMembership<Peer | undefined>
   readonly #stopping = new AbortController()
@@ -43,11 +40,11 @@ export class Peer {
   #unobserve: (() => void) | undefined
   hasLeft = false
 
-  constructor(world: World, host: Host, directory: Directory) {
+  constructor(world: Site, host: Host, directory: Directory) {
     const { node, cluster } = directory.identity
     const [clock, stopping] = [world.time.processClock(), this.#stopping.signal]
     this.node = node
-    this.#proxy = new PretendedProxy(world)
+    this.proxy = world.proxyOf(this, host)
     this.#world = world
     this.#host = host
     this.#directory = directory
@@ -102,10 +99,6 @@ export class Peer {
     this.#world.network.close(this.links, evidence)
   }
 
-  askProxy(): unknown {
-    return this.#proxy.answer(this.manager.store.view())
-  }
-
   /** Does what this node's proxy does for a waiting client. */
   async wake(name: string): Promise<void> {
     const { id, autoscaled } = this.manager.store.view().serviceByName(name) ?? {}
@@ -120,15 +113,16 @@ export class Peer {
   }
 
   async #start(): Promise<void> {
-    const [{ time, network, judge }, host, clock] = [this.#world, this.#host, this.#clock]
+    const [{ time, network, pace }, host, clock] = [this.#world, this.#host, this.#clock]
     const { files, storage } = this.#directory.open(clock, host.writeMs, () => host.isFull)
-    const logger = judge.loggerOf(host.name)
+    const logger = this.#world.loggerOf(host.name)
     const common = { clock, random: time.random, storage, logger }
     const manager = await Manager.open({
       founding: undefined,
       ...this.#directory.identity,
       ...common,
-      ...raftTimes,
+      tickMs: pace.tickMs,
+      electionTicks: 3,
       ...this.links.managerOptions(),
       raftDir,
       raftFiles: files,
@@ -136,14 +130,14 @@ export class Peer {
       votersWanted: undefined,
     })
     this.#manager = manager
-    // Gossip takes no part, so the kiosk's visitors stand for its figures.
+    // Gossip takes no part, so the site's visitors stand for its figures.
     const sums = manager.usage.of
     Object.assign(manager.usage, {
       unreported: () => [],
       of: (id: string) =>
         manager.store.view().service(id)?.autoscaled === undefined
           ? sums(id)
-          : { ...sums(id), traffic: { ...noTraffic, requestsPerSecond: this.#world.kiosk.perSecond } },
+          : { ...sums(id), traffic: { ...noTraffic, requestsPerSecond: this.#world.requestsPerSecond() } },
     })
     void manager.failed.then(this.failed.resolve)
     manager.observeLeader((leader) => leader === this.node && this.#world.tell(`${host.name} leads`))
@@ -161,6 +155,7 @@ export class Peer {
       description: async () => ({ ...this.#description(), software }),
       address: () => host.address,
       drivers: [this.#driver],
+      traffic: this.proxy.traffic,
       connect: (over) => this.#connect(manager, over),
     })
     await this.#agent.start()

@@ -13,6 +13,16 @@ export interface Program {
   readonly version: string
   /** The values of its secrets, and its label. */
   readonly settings: string
+  /** The path of the image's own VOLUME. */
+  readonly volumePath?: string
+}
+
+/** What a program does after its start. */
+export interface Behaviour {
+  readonly afterMs: number
+  readonly outcome: 'serves' | 'hangs' | 'crashes' | 'completes'
+  /** Does the work of a program that completes. Returns whether it succeeded. */
+  work?(): boolean
 }
 
 export const noteLabel = 'shop.note'
@@ -30,11 +40,8 @@ export function tagOf(image = ''): string {
   return image.replace(/@.*/, '').replace(/.*:/, '')
 }
 
-/** A job completes only if it then reaches the database. The migration of a bad version works. */
-export function behaviourOf(
-  { role, version }: Program,
-  time: Time,
-): { readonly afterMs: number; readonly outcome: 'serves' | 'hangs' | 'crashes' | 'completes' } {
+/** The migration of a bad version works. */
+export function behaviourOf({ role, version }: Program, time: Time): Behaviour {
   const afterMs = time.between(100, 2_000)
   if (role === 'report' || role === 'migration') return { afterMs, outcome: 'completes' }
   if (version.endsWith('crashing')) return { afterMs, outcome: 'crashes' }

@@ -1,22 +1,31 @@
 /** Stands in for a node's proxy, as far as canaries and the kiosk need one. Visitors send it twenty requests between two questions of the leader. */
-import type { ProxyAnswer } from '../../../lib/contract/peers/proxy.js'
+import type { ProxyAnswer, ProxyRequest } from '../../../lib/contract/peers/proxy.js'
 import { type CanaryReport, openCanaryOf, periodOf } from '../../../lib/model/canary.js'
 import type { View } from '../../../lib/store/view.js'
 import type { World } from './world.js'
 
 export class PretendedProxy {
   readonly #world: World
+  readonly #view: () => View
   readonly #counter: string
   /** By service and period. */
   readonly #requests = new Map<string, number>()
 
-  constructor(world: World) {
+  constructor(world: World, view: () => View) {
+    this.#view = view
     this.#world = world
     this.#counter = String(world.time.nowMs)
   }
 
+  answer(request: ProxyRequest): ProxyAnswer | undefined {
+    if (request.type === 'canaries' || request.type === 'idle') return this.#figures(this.#view())
+    if (request.type !== 'probe') return undefined
+    const listens = this.#world.containers().some(({ task, state }) => task === request.task && state === 'healthy')
+    return listens ? {} : { problem: 'nothing listens on the port' }
+  }
+
   /** A faulty version fails a third of its requests. */
-  answer(view: View): ProxyAnswer {
+  #figures(view: View): ProxyAnswer {
     const serves = this.#world
       .containers()
       .some(({ program, state }) => state === 'healthy' && program.version.endsWith('faulty'))

@@ -18,7 +18,7 @@ import type { Cluster } from '../../../lib/contract/cluster.js'
 import type { ControlCaller } from '../../../lib/contract/control.js'
 import { callerOver } from './caller.js'
 import { PeerLinks } from './peer-links.js'
-import type { World } from './world.js'
+import type { Site } from './site.js'
 
 // Virtual time would run on while a module is read from the disk.
 await loadDeploys()
@@ -43,10 +43,10 @@ const nouns: Readonly<Record<string, AddCommands>> = {
 export class Terminal {
   readonly caller: ControlCaller
   readonly cluster: Cluster
-  readonly #world: World
+  readonly #world: Site
   readonly #cli: CliWorld
 
-  constructor(world: World) {
+  constructor(world: Site) {
     const { clock, random } = world.time
     const links = new PeerLinks(world.network, { host: 'desk', node: 'operator', clock, owner: undefined })
     world.network.open(links)

@@ -7,7 +7,7 @@ import type { EngineStore } from '../../../lib/drivers/engine-store.js'
 import { isPath } from '../../../lib/model/volume.js'
 import type { HostName } from '../steps.js'
 import type { Host } from './host.js'
-import type { World } from './world.js'
+import type { Site } from './site.js'
 
 type Calls = Awaited<ReturnType<NonNullable<EngineStore['data']>>>
 
@@ -18,9 +18,9 @@ export interface TransferParts extends Pick<DataHost, 'confirm'>, Pick<Calls, 'f
 }
 
 /** By ticket, what an offer leads to. Undefined once the peer that made the offer has ended. */
-const offers = new WeakMap<World, Map<string, () => string | undefined>>()
+const offers = new WeakMap<Site, Map<string, () => string | undefined>>()
 
-export function dataCallsOf(world: World, host: Host, { node, cluster, clock, confirm, fetchImage }: TransferParts): Calls {
+export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, confirm, fetchImage }: TransferParts): Calls {
   const { engine } = host
   const offered = offers.get(world) ?? new Map<string, () => string | undefined>()
   offers.set(world, offered)
@@ -40,7 +40,7 @@ export function dataCallsOf(world: World, host: Host, { node, cluster, clock, co
     const data = engine.data.get(source) ?? { id: world.serial(), cluster, isEmpty: false, content }
     // Until the pass ends, the data is neither the old nor the new.
     engine.data.set(source, Object.assign(data, { content: world.serial() }))
-    await pause(clock, world.time.between(300, 3_000), signal)
+    await pause(clock, world.takesMs(300, 3_000), signal)
     signal.throwIfAborted()
     read()
     data.content = content

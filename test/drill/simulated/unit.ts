@@ -45,9 +45,9 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     stop,
     remove: stop,
     async *logs() {},
-    async exec() {
+    async exec([command]) {
       if (!engine.isUp) throw away()
-      return container.state === 'healthy' ? 0 : 1
+      return container.state === 'healthy' && !(command === 'ready' && container.isUnready) ? 0 : 1
     },
   }
 }

@@ -1,62 +1,42 @@
-/** Everything that exists in one simulated year, and the story of what happened. */
-import { type HostName, hostNames } from '../steps.js'
-import type { Container } from './engine.js'
-import { Host } from './host.js'
+/** The site of one simulated year, with the shop's programs and their judge. */
+import type { Assigned } from '../../../lib/drivers/driver.js'
+import type { HostName } from '../steps.js'
 import { Judge } from './judge.js'
-import { Network } from './network.js'
-import type { Far } from './peer-links.js'
-import type { Server } from './programs.js'
-import { Time } from './time.js'
+import type { Peer } from './peer.js'
+import { type Behaviour, behaviourOf, type Program, programOf, type Server } from './programs.js'
+import { PretendedProxy } from './proxy.js'
+import { Site, type SiteProxy } from './site.js'
 
-export class World {
-  readonly time: Time
-  readonly network: Network<Far>
-  readonly hosts: readonly Host[]
-  readonly judge: Judge
-  readonly story: string[] = []
-  /** Every container that has become healthy, in that order. */
-  readonly healed: Container[] = []
-  registryOutages = 0
+export class World extends Site {
+  readonly judge: Judge = new Judge(this)
   /** The visitors of the service that scales by itself. */
   kiosk = { perSecond: 0, visitedAtMs: 0 }
-  #serial = 0
 
   constructor(seed: number) {
-    this.time = new Time(seed)
-    this.network = new Network(this.time)
-    this.hosts = hostNames.map((name) => new Host(this, name))
-    this.judge = new Judge(this)
+    // An election takes the usual one to two seconds. The usual ten ticks a second would double the cost of a seed.
+    super(seed, { engines: 1, tickMs: 333 })
   }
 
-  tell(words: string): void {
-    this.story.push(`${(this.time.nowMs / 1_000).toFixed(3).padStart(8)}  ${words}`)
+  programOf(task: Assigned): Program {
+    return programOf(task)
   }
 
-  serial(): number {
-    return ++this.#serial
-  }
-
-  host(name: HostName): Host {
-    return this.hosts[hostNames.indexOf(name)] as Host
-  }
-
-  get leader(): Host | undefined {
-    const leaders = this.hosts.filter(({ peer }) => peer?.isLeading)
-    return leaders.find(({ name }) => !this.network.isCut(name)) ?? leaders[0]
-  }
-
-  /** Returns the repair. */
-  cutCable(host: HostName): () => void {
-    const repair = this.network.cut(host)
-    this.judge.look()
-    return () => {
-      repair()
-      this.judge.look()
+  /** A job completes only if it reaches the database. */
+  behaviourOf(program: Program, host: HostName): Behaviour {
+    const work = (): boolean => {
+      const hasWorked = this.reaches(host, 'db')
+      if (hasWorked) this.judge.completed.push(program)
+      return hasWorked
     }
+    return { ...behaviourOf(program, this.time), work }
   }
 
-  containers(): readonly Container[] {
-    return this.hosts.flatMap(({ engine }) => [...engine.containers])
+  proxyOf(peer: Peer): SiteProxy {
+    return new PretendedProxy(this, () => peer.manager.store.view())
+  }
+
+  requestsPerSecond(): number {
+    return this.kiosk.perSecond
   }
 
   /** Whether a client on `host` gets an answer from a healthy container. */
@@ -66,9 +46,5 @@ export class World {
         this.network.reaches(host, name) &&
         [...engine.containers].some(({ program, state }) => program.role === role && state === 'healthy'),
     )
-  }
-
-  reachesRegistry(host: string): boolean {
-    return this.registryOutages === 0 && !this.network.isCut(host)
   }
 }

@@ -1,0 +1,113 @@
+/** Three pretended hosts, and the story of what happens to them. The drill and the pairs each supply programs, proxies and a judge. */
+import type { TaskTraffic } from '../../../lib/agent/task-traffic.js'
+import type { Logger } from '../../../lib/base/logger.js'
+import type { ProxyAnswer, ProxyRequest } from '../../../lib/contract/peers/proxy.js'
+import type { Assigned } from '../../../lib/drivers/driver.js'
+import { type HostName, hostNames } from '../steps.js'
+import type { Container, Data, Engine } from './engine.js'
+import { Host } from './host.js'
+import { Network } from './network.js'
+import type { Peer } from './peer.js'
+import type { Far } from './peer-links.js'
+import type { Behaviour, Program } from './programs.js'
+import { Time } from './time.js'
+
+/** What the hosts report to a judge. */
+export interface Witness {
+  /** Called just before a container starts on this data. */
+  mounted(engine: Engine, container: Container, data: Data): void
+  /** Called whenever a container or a cable changes. */
+  look(): void
+  escaped(error: unknown): void
+}
+
+/** The proxy of one start of a peer. */
+export interface SiteProxy {
+  readonly traffic?: TaskTraffic
+  /** Undefined for a request that this proxy does not pretend. */
+  answer(request: ProxyRequest): ProxyAnswer | undefined
+}
+
+export interface Pace {
+  /** The factor for the time that an engine takes to pull, create, stop and copy. */
+  readonly engines: number
+  /** An election takes three to six ticks. */
+  readonly tickMs: number
+}
+
+export abstract class Site {
+  readonly time: Time
+  readonly pace: Pace
+  readonly network: Network<Far>
+  readonly hosts: readonly Host[]
+  abstract readonly judge: Witness
+  readonly story: string[] = []
+  /** Every container that has become healthy, in that order. */
+  readonly healed: Container[] = []
+  registryOutages = 0
+  #serial = 0
+
+  constructor(seed: number, pace: Pace) {
+    this.time = new Time(seed)
+    this.pace = pace
+    this.network = new Network(this.time)
+    this.hosts = hostNames.map((name) => new Host(this, name))
+  }
+
+  abstract programOf(task: Assigned): Program
+  abstract behaviourOf(program: Program, host: HostName): Behaviour
+  abstract proxyOf(peer: Peer, host: Host): SiteProxy
+  /** The load of a service that scales by itself. It stands for the figures that gossip carries. */
+  abstract requestsPerSecond(): number
+
+  /** Draws the time for a piece of an engine's work. */
+  takesMs(least: number, most: number): number {
+    return this.time.between(least, most) * this.pace.engines
+  }
+
+  /** A peer logs an error only for what it does not expect. */
+  loggerOf(host: string): Logger {
+    const words = (facts: object, message: string): string => `${host}: ${message} ${JSON.stringify(facts)}`
+    return {
+      debug: () => undefined,
+      info: () => undefined,
+      warn: (facts, message) => this.tell(words(facts, message)),
+      error: (facts, message) => this.judge.escaped(words(facts, message)),
+    }
+  }
+
+  tell(words: string): void {
+    this.story.push(`${(this.time.nowMs / 1_000).toFixed(3).padStart(8)}  ${words}`)
+  }
+
+  serial(): number {
+    return ++this.#serial
+  }
+
+  host(name: HostName): Host {
+    return this.hosts[hostNames.indexOf(name)] as Host
+  }
+
+  get leader(): Host | undefined {
+    const leaders = this.hosts.filter(({ peer }) => peer?.isLeading)
+    return leaders.find(({ name }) => !this.network.isCut(name)) ?? leaders[0]
+  }
+
+  /** Returns the repair. */
+  cutCable(host: HostName): () => void {
+    const repair = this.network.cut(host)
+    this.judge.look()
+    return () => {
+      repair()
+      this.judge.look()
+    }
+  }
+
+  containers(): readonly Container[] {
+    return this.hosts.flatMap(({ engine }) => [...engine.containers])
+  }
+
+  reachesRegistry(host: string): boolean {
+    return this.registryOutages === 0 && !this.network.isCut(host)
+  }
+}

@@ -1,0 +1,94 @@
+/** The command line of `npm run pairs`. */
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { type Case, oneOf, parseCases } from './case.js'
+import { allPairs, drawTriples, mixed } from './draw.js'
+import { faultNames, operationNames } from './operations/index.js'
+import { shapes } from './world/shapes.js'
+
+export const usage = `npm run pairs -- [flags]     plays all pairs, or those that the flags choose
+  --operation A,B   either operation is one of these
+  --first A,B       the first operation is one of these; likewise --second
+  --shape A,B       ${shapes.join(', ')}
+  --timing WHEN     during or after
+  --sample N        a fixed sample of N
+  --shard I/N       the Ith of N equal parts
+In place of the pairs:
+  --case TEXT       such as 'stop-first: unready + shrink'; may be repeated
+  --replay FILE     one case on each line
+  --seed N          triples with a fault, for --minutes M (default 1)
+Output:
+  --story           prints what happens; the default for a single case
+  --list            prints the cases, and plays none
+Operations: ${operationNames.join(', ')}
+Faults: ${faultNames.join(', ')}`
+
+export interface Asked {
+  readonly cases: Iterable<Case>
+  /** Set for triples, which have no end. */
+  readonly minutes?: number
+  readonly output: 'report' | 'story' | 'list'
+}
+
+const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const
+const choices = { operation: text, first: text, second: text, shape: text, timing: text, sample: text, shard: text }
+const options = {
+  ...choices,
+  case: { ...text, multiple: true },
+  replay: text,
+  seed: text,
+  minutes: text,
+  story: flag,
+  list: flag,
+} as const
+
+/** @throws an error whose message is for the user */
+export function readArguments(args: readonly string[], cwd: string): Asked {
+  const { seed, minutes, story, ...rest } = parseArgs({ args: [...args], options }).values
+  if (seed !== undefined) {
+    const [other] = Object.keys(rest)
+    if (other !== undefined) throw new Error(`--seed draws its own cases; leave out --${other}`)
+    if (!/^\d+$/.test(seed)) throw new Error(`--seed: expected a whole number, got "${seed}"`)
+    return { cases: drawTriples(Number(seed)), minutes: positive('minutes', minutes ?? '1'), output: story ? 'story' : 'report' }
+  }
+  if (minutes !== undefined) throw new Error('--minutes needs --seed')
+  const texts = [...(rest.case ?? []), ...(rest.replay === undefined ? [] : [readFileSync(resolve(cwd, rest.replay), 'utf8')])]
+  const cases = choose(texts.length > 0 ? texts.flatMap(parseCases) : mixed(allPairs()), rest)
+  if (cases.length === 0) throw new Error('no case matches these flags')
+  if (rest.list) return { cases, output: 'list' }
+  return { cases, output: story || cases.length === 1 ? 'story' : 'report' }
+}
+
+function choose(
+  cases: readonly Case[],
+  flags: { readonly [Name in keyof typeof choices]?: string | undefined },
+): readonly Case[] {
+  const allows = (list: string | undefined, known: readonly string[], found: readonly string[]): boolean =>
+    list
+      ?.split(',')
+      .map((word) => oneOf(known, word))
+      .some((word) => found.includes(word)) ?? true
+  const [part = 0, parts = 0] =
+    /^(\d+)\/(\d+)$/
+      .exec(flags.shard ?? '1/1')
+      ?.slice(1)
+      .map(Number) ?? []
+  if (part < 1 || part > parts) throw new Error(`--shard: expected a part such as 2/4, got "${flags.shard}"`)
+  return cases
+    .filter(
+      ({ shape, groups }) =>
+        allows(flags.shape, shapes, [shape]) &&
+        allows(flags.timing, ['during', 'after'], [groups.length === 1 ? 'during' : 'after']) &&
+        allows(flags.operation, operationNames, groups.flat()) &&
+        allows(flags.first, operationNames, groups.flat().slice(0, 1)) &&
+        allows(flags.second, operationNames, groups.flat().slice(1, 2)),
+    )
+    .slice(0, flags.sample === undefined ? undefined : positive('sample', flags.sample))
+    .filter((_, at) => at % parts === part - 1)
+}
+
+function positive(name: string, given: string): number {
+  if (!(Number(given) > 0)) throw new Error(`--${name}: expected a number above 0, got "${given}"`)
+  return Number(given)
+}

@@ -1,0 +1,49 @@
+/** A case and its text, such as `stop-first: unready + shrink; deploy`. `+` means during, and `;` after. */
+import { hashText } from '../../lib/base/hash.js'
+import { type StepName, steps } from './operations/index.js'
+import { type Shape, shapes } from './world/shapes.js'
+
+export interface Case {
+  readonly shape: Shape
+  /** The service comes to rest after each group. Within a group, each step runs during the step before it. */
+  readonly groups: readonly (readonly StepName[])[]
+  /** Decides the leader and all delays. Default: a hash of the case's text. */
+  readonly seed?: number
+}
+
+export function formatCase({ shape, groups, seed }: Case): string {
+  return `${shape}: ${groups.map((group) => group.join(' + ')).join('; ')}${seed === undefined ? '' : ` @${seed}`}`
+}
+
+export function seedOf(given: Case): number {
+  return given.seed ?? hashText(formatCase(given)) >>> 0
+}
+
+export function appliesTo(shape: Shape, name: StepName): boolean {
+  return (steps[name].shape ?? shape) === shape
+}
+
+/** Reads one case from each line. `#` begins a comment. */
+export function parseCases(text: string): readonly Case[] {
+  return text
+    .split('\n')
+    .map((line) => line.replace(/#.*/, '').trim())
+    .filter(Boolean)
+    .map(parseCase)
+}
+
+export function oneOf<Name extends string>(known: readonly Name[], word: string): Name {
+  const found = known.find((each) => each === word)
+  if (found === undefined) throw new Error(`expected one of ${known.join(', ')}; got "${word}"`)
+  return found
+}
+
+function parseCase(line: string): Case {
+  const [, head, body, seed] = /^(\S+):([^@]+)(?:@(\d+))?$/.exec(line) ?? []
+  if (head === undefined || body === undefined)
+    throw new Error(`expected a case such as "stop-first: deploy + shrink", got "${line}"`)
+  const shape = oneOf(shapes, head)
+  const known = (Object.keys(steps) as StepName[]).filter((name) => appliesTo(shape, name))
+  const groups = body.split(';').map((group) => group.split('+').map((word) => oneOf(known, word.trim())))
+  return { shape, groups, ...(seed !== undefined && { seed: Number(seed) }) }
+}

@@ -1,0 +1,53 @@
+/** All findings that do not fail a case. No rule names an operation or a pair. */
+import type { Finding } from './judges/finding.js'
+import type { World } from './world/world.js'
+
+export interface Rule {
+  readonly name: string
+  readonly reason: string
+  covers(finding: Finding, world: World): boolean
+}
+
+/** Both findings mean that no task of a promoted version took a visitor. */
+const lacksTask = ({ kind, promise }: Finding): boolean => kind === 'no-answer' || promise === 'share'
+
+/** What the promises leave out. */
+export const exceptions: readonly Rule[] = [
+  {
+    name: 'a lone stop-first replica is replaced',
+    reason:
+      'Its task ends before the next begins, and its canary gets all requests. A later shrink by the autoscaler is no excuse.',
+    covers: (finding, { setting, ledger }) => lacksTask(finding) && setting.shape !== 'start-first' && ledger.replacesLoneTask,
+  },
+  {
+    name: 'a canary fails its share',
+    reason: 'These errors are the evidence against the version. The judge of shares limits them.',
+    covers: ({ kind, version = '' }, { ledger }) => kind === 'error-answer' && ledger.canaries.has(version),
+  },
+  {
+    name: 'the last serving task turns unready',
+    reason: 'The app itself refuses traffic, and a failed ready check replaces no task.',
+    covers: (finding, { ledger }) => lacksTask(finding) && ledger.lastUnready.size > 0,
+  },
+  {
+    name: "an image's VOLUME stays on a drained or lost host",
+    reason: 'That volume is not bound, so its task moves without it. The data must still exist.',
+    covers: ({ kind, host = '' }, { setting, ledger }) =>
+      kind === 'left-behind' && setting.shape === 'image-volume' && ledger.vacated.has(host),
+  },
+  {
+    name: 'a fault interrupts',
+    reason: 'The drill judges the gaps of a fault. Data, settings and evidence get no such excuse.',
+    covers: (finding, { ledger }) =>
+      ledger.faults > 0 && (lacksTask(finding) || finding.kind === 'command' || ['due', 'namespaces'].includes(finding.promise)),
+  },
+]
+
+/** Faults of skein that are not mended yet. Their cases count as known, not as passed. */
+export const knownFailures: readonly Rule[] = [
+  {
+    name: 'scheduled copies stop while a service sleeps or has no task',
+    reason: 'The planner of copies looks only at serving tasks.',
+    covers: ({ kind }) => kind === 'copy-without-task',
+  },
+]

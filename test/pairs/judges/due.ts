@@ -1,0 +1,78 @@
+/** What is due happens, or is listed as a problem: copies, jobs, a timed canary's verdict, and the count that the load asks for. */
+import type { Problem } from '../../../lib/contract/problems.js'
+import type { Service } from '../../../lib/contract/service-state.js'
+import { nextCronMs } from '../../../lib/model/cron.js'
+import { isRolling } from '../world/operator.js'
+import { requestsPerReplica } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+import type { Finding } from './finding.js'
+
+/** How late anything may be. It covers a move of the data, or a shrink's waiting time. */
+export const lateMs = 8_000
+
+/** The kinds of problem that account for each delay. */
+const accounts = {
+  'a scheduled copy': ['copies', 'volume'],
+  'a job': ['queue', 'tasks'],
+  'the verdict on a timed canary': ['rollout'],
+  growth: ['autoscale'],
+  'a shrink': ['autoscale'],
+} satisfies Record<string, readonly Problem['kind'][]>
+type Duty = keyof typeof accounts
+
+export class DueJudge {
+  readonly #world: World
+  readonly #sinceMs = new Map<Duty, number>()
+  #copy: { readonly cron: string; readonly dueAtMs: number; hasLackedTask: boolean } | undefined
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  async read(service: Service): Promise<void> {
+    const { time, visitors, workers } = this.#world
+    const { spec, desired, rollout } = service
+    const needed = spec.autoscale ? Math.min(spec.autoscale.max, visitors.perSecond / requestsPerReplica) : desired
+    const promoteAt = rollout?.phase === 'updating' && rollout.canary?.state === 'watching' ? rollout.canary.promoteAt : undefined
+    const due: Record<Duty, boolean> = {
+      'a scheduled copy': await this.#isCopyDue(service),
+      'a job': workers.owed.size > 0 && workers.busy.size === 0,
+      'the verdict on a timed canary': promoteAt !== undefined && promoteAt.getTime() < time.clock.wallMs(),
+      growth: desired < Math.floor(needed),
+      'a shrink': desired > Math.ceil(needed) && !isRolling(service) && workers.owed.size === 0,
+    }
+    for (const duty of Object.keys(due) as Duty[]) {
+      const sinceMs = this.#sinceMs.get(duty) ?? time.nowMs
+      this.#sinceMs.delete(duty)
+      if (!due[duty]) continue
+      if (time.nowMs - sinceMs < lateMs) this.#sinceMs.set(duty, sinceMs)
+      else await this.#expectProblem(duty)
+    }
+  }
+
+  async #isCopyDue({ spec, running }: Service): Promise<boolean> {
+    const { time, cluster, operator } = this.#world
+    const [cron, wallMs] = [spec.backup?.cron, time.clock.wallMs()]
+    if (cron === undefined) return false
+    const next = () => ({ cron, dueAtMs: nextCronMs(cron, 'UTC', wallMs) ?? 0, hasLackedTask: false })
+    const copy = this.#copy?.cron === cron ? this.#copy : next()
+    this.#copy = copy
+    if (wallMs < copy.dueAtMs) return false
+    copy.hasLackedTask ||= running === 0
+    const { items } = await operator.insist(() => cluster.volumes.copies())
+    if (!items.some(({ kind, takenAt }) => kind === 'copy' && takenAt.getTime() >= copy.dueAtMs)) return true
+    this.#copy = next()
+    return false
+  }
+
+  async #expectProblem(duty: Duty): Promise<void> {
+    const { cluster, judge } = this.#world
+    const finding: Finding = {
+      promise: 'due',
+      text: `${duty} is ${lateMs / 1_000} s late, and no problem says so`,
+      ...(duty === 'a scheduled copy' && this.#copy?.hasLackedTask && { kind: 'copy-without-task' }),
+    }
+    const { items } = await cluster.problems()
+    if (!items.some(({ kind }) => accounts[duty].some((each) => each === kind))) judge.finds(finding)
+  }
+}

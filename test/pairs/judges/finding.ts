@@ -1,0 +1,11 @@
+/** Each promise has the judge of the same name. */
+export type PromiseName = 'data' | 'serving' | 'settings' | 'evidence' | 'share' | 'due' | 'namespaces' | 'settling'
+
+/** What a judge holds against a promise. The fields after `text` are facts for the exceptions. */
+export interface Finding {
+  readonly promise: PromiseName
+  readonly text: string
+  readonly kind?: 'no-answer' | 'error-answer' | 'left-behind' | 'command' | 'copy-without-task'
+  readonly version?: string
+  readonly host?: string
+}

@@ -1,0 +1,80 @@
+/** Shows the judges what happens, and sorts their findings into exceptions, known failures and broken promises. */
+import { deferred } from '../../../lib/base/deferred.js'
+import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
+import type { Witness } from '../../drill/simulated/site.js'
+import { exceptions, knownFailures, type Rule } from '../exceptions.js'
+import type { Answer } from '../world/proxy.js'
+import type { World } from '../world/world.js'
+import { DataJudge } from './data.js'
+import { DueJudge } from './due.js'
+import { EvidenceJudge } from './evidence.js'
+import type { Finding } from './finding.js'
+import { ServingJudge } from './serving.js'
+import { SettingsJudge } from './settings.js'
+import { ShareJudge } from './share.js'
+
+const readEveryMs = 1_500
+
+export class Judges implements Witness {
+  readonly data: DataJudge
+  readonly serving: ServingJudge
+  readonly settings: SettingsJudge
+  readonly evidence: EvidenceJudge
+  readonly share: ShareJudge
+  readonly due: DueJudge
+  readonly broken = deferred<Finding>()
+  /** The exceptions and known failures that the case has met. */
+  readonly met = new Set<Rule>()
+  readonly #world: World
+
+  constructor(world: World) {
+    this.#world = world
+    this.data = new DataJudge(world)
+    this.serving = new ServingJudge(world)
+    this.settings = new SettingsJudge(world)
+    this.evidence = new EvidenceJudge(world)
+    this.share = new ShareJudge(world)
+    this.due = new DueJudge(world)
+  }
+
+  finds(finding: Finding): void {
+    const rule = [...exceptions, ...knownFailures].find((each) => each.covers(finding, this.#world))
+    if (rule !== undefined && this.met.has(rule)) return
+    this.#world.tell(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${finding.promise}: ${finding.text}`)
+    if (rule === undefined) this.broken.resolve(finding)
+    else this.met.add(rule)
+  }
+
+  escaped(error: unknown): void {
+    this.finds({ promise: 'settling', text: `an error escaped: ${error instanceof Error ? error.stack : String(error)}` })
+  }
+
+  mounted(engine: Engine, container: Container, data: Data): void {
+    this.data.mounted(engine, container, data)
+  }
+
+  look(): void {
+    this.#world.workers.follow()
+  }
+
+  answered(answer: Answer): void {
+    this.serving.answered(answer)
+    this.share.answered(answer)
+  }
+
+  /** Never resolves. */
+  async watch(): Promise<never> {
+    for (; ; await this.#world.sleep(readEveryMs)) await this.read()
+  }
+
+  async read(): Promise<void> {
+    const { ledger, operator } = this.#world
+    const { settings } = ledger
+    const service = await operator.read()
+    this.data.look()
+    if (service.stale) return
+    if (settings === ledger.settings) this.settings.read(service)
+    this.evidence.read(service)
+    await this.due.read(service)
+  }
+}

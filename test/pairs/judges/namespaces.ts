@@ -1,0 +1,29 @@
+/** One namespace's ordinary work does not stop another's. The other judges watch the service while a team works beside it. */
+import { SkeinError } from '../../../lib/base/errors.js'
+import { names } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+
+/** A team's step takes about 3 s by itself. */
+const stepMs = 10_000
+
+/**
+ * Runs one step of a team's work, which must neither fail nor wait. Resolves with whether it succeeded.
+ * @param version What the team's service must run afterwards.
+ */
+export async function judgeTeamWork(world: World, team: string, version: string, work: () => Promise<unknown>): Promise<boolean> {
+  const finds = (words: string): void =>
+    world.judge.finds({ promise: 'namespaces', text: `a deploy in another namespace ${words}` })
+  const cancel = world.time.clock.after(stepMs, () => finds(`takes over ${stepMs / 1_000} s`))
+  try {
+    await work()
+    if (!world.healed.some(({ program }) => program.name === `${team}/${names.service}` && program.version === version))
+      finds('runs nothing')
+    return true
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    finds(`fails: ${error.message}`)
+    return false
+  } finally {
+    cancel()
+  }
+}

@@ -1,0 +1,38 @@
+/** A service that has a good version, and room for it, keeps serving: its visitors, and the jobs that it has begun. */
+import type { Container } from '../../drill/simulated/engine.js'
+import type { Answer } from '../world/proxy.js'
+import { names } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+
+/** The time from the leader's decision to a container's stop. The leader cannot have known of a younger job. */
+const noticeMs = 500
+
+export class ServingJudge {
+  readonly #world: World
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  answered({ status, version }: Answer): void {
+    if (status === 200) return
+    const { judge } = this.#world
+    if (version === undefined) judge.finds({ promise: 'serving', kind: 'no-answer', text: `a visitor gets ${status}` })
+    else judge.finds({ promise: 'serving', kind: 'error-answer', version, text: `a visitor gets ${status} from ${version}` })
+  }
+
+  /** A busy worker may be replaced. Its slot must not go while an equal, idle worker stays. */
+  async workerStops(stopped: Container): Promise<void> {
+    const world = this.#world
+    const { workers, time, operator, cluster, judge } = world
+    const sinceMs = workers.busy.get(stopped)?.sinceMs ?? time.nowMs
+    if (time.nowMs - sinceMs < noticeMs || stopped.isUnready) return
+    const idle = world
+      .running()
+      .filter((each) => !workers.busy.has(each) && !each.isUnready && each.program.version === stopped.program.version)
+    const { items } = await operator.insist(() => cluster.tasks.list({ service: names.service }))
+    const kept = items.filter(({ desired }) => desired === 'running' || desired === 'ready')
+    if (!kept.some(({ slot }) => slot === stopped.slot) && idle.some(({ task }) => kept.some(({ id }) => id === task)))
+      judge.finds({ promise: 'serving', text: 'a busy worker is stopped, and an idle worker stays' })
+  }
+}

@@ -1,0 +1,25 @@
+import type { Answer } from '../world/proxy.js'
+import type { World } from '../world/world.js'
+
+/** Each of the three proxies may be one request ahead. One more allows for a request that a stopping task passes on. */
+const excessMax = 4
+
+export class ShareJudge {
+  readonly #world: World
+  /** By version, the answers above its share. */
+  readonly #excess = new Map<string, number>()
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  answered(answer: Answer): void {
+    if (answer.version === undefined) return
+    for (const [version, percent] of this.#world.ledger.unpromoted) {
+      const excess = Math.max(0, (this.#excess.get(version) ?? 0) + Number(answer.version === version) - percent / 100)
+      this.#excess.set(version, excess > excessMax ? 0 : excess)
+      if (excess > excessMax)
+        this.#world.judge.finds({ promise: 'share', text: `${version} answers more than its ${percent}% of the visitors` })
+    }
+  }
+}

@@ -1,0 +1,54 @@
+/** `npm run pairs`. Exits 0 if all promises held, 1 if not, and 2 if the flags are wrong. */
+import { appendFileSync, mkdtempSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { messageOf } from '../../lib/base/errors.js'
+import { type Asked, readArguments, usage } from './arguments.js'
+import { formatCase } from './case.js'
+import { play } from './play.js'
+import { Report } from './report.js'
+import { shrink } from './shrink.js'
+
+const progressEvery = 250
+
+if (process.argv.includes('--help')) console.log(usage)
+else {
+  const asked = readOrExit()
+  if (asked.output === 'list') console.log([...asked.cases].map(formatCase).join('\n'))
+  else await playAll(asked)
+}
+
+function readOrExit(): Asked {
+  try {
+    // npm changes the directory, and says where it was called.
+    return readArguments(process.argv.slice(2), process.env.INIT_CWD ?? '.')
+  } catch (error) {
+    console.error(`${messageOf(error)}\n${usage}`)
+    return process.exit(2)
+  }
+}
+
+async function playAll({ cases, minutes, output }: Asked): Promise<void> {
+  const [report, beganMs] = [new Report(), performance.now()]
+  let file: string | undefined
+  for (const given of cases) {
+    const played = await play(given)
+    const { broken, story } = played
+    if (output === 'story') console.log([formatCase(given), ...new Set(story), ''].join('\n'))
+    const shortest =
+      broken && minutes ? await shrink(given, async (simpler) => (await play(simpler)).broken?.promise === broken.promise) : given
+    report.add(shortest, played)
+    if (broken !== undefined) {
+      const line = `${formatCase(shortest)}  # ${broken.promise}: ${broken.text.split('\n')[0]}`
+      file ??= join(mkdtempSync(join(tmpdir(), 'skein-pairs-')), 'failed.cases')
+      appendFileSync(file, `${line}\n`)
+      console.log(`FAILED ${line}`)
+    }
+    if (report.cases % progressEvery === 0) console.log(`${report.cases} cases played`)
+    if (minutes !== undefined && performance.now() - beganMs > minutes * 60_000) break
+  }
+  const { user, system } = process.cpuUsage()
+  console.log(`${[...report.lines()].join('\n')}; ${((user + system) / 1e6).toFixed(1)} s of processor time`)
+  if (file !== undefined) console.log(`Replay: npm run pairs -- --replay ${file}`)
+  process.exitCode = report.hasFailed ? 1 : 0
+}

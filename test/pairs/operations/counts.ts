@@ -1,0 +1,80 @@
+/** Changes of the number of replicas, by hand and by the autoscaler. */
+import { lateMs } from '../judges/due.js'
+import { isRolling } from '../world/operator.js'
+import { autoscaleOf, names, replicasMax } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+import { follow, type Operation } from './operation.js'
+
+/** Long enough for the judge to find a count late. */
+const countMs = lateMs + 3_000
+
+export const counts = {
+  'scale-up': scaleTo(replicasMax + 1),
+  'scale-down': scaleTo(1),
+  grow: {
+    verbs: ['services.replace'],
+    async play(world, meanwhile) {
+      await autoscale(world, 1)
+      // A service at its maximum has to shrink first.
+      await world.within(4_000, () => world.running().length < replicasMax)
+      await world.visitors.during('many', async () => {
+        await world.within(countMs, () => world.running().length > 1)
+        await meanwhile()
+        await world.within(countMs, () => world.running().length >= replicasMax)
+      })
+    },
+  },
+  shrink: {
+    verbs: ['services.replace'],
+    async play(world, meanwhile) {
+      await autoscale(world, 1)
+      // The autoscaler decides a second or two into the next operation.
+      await world.sleep(1_000)
+      await meanwhile()
+      await world.within(countMs, () => world.running().length <= 1)
+    },
+  },
+  sleep: {
+    verbs: ['services.wake'],
+    async play(world, meanwhile) {
+      await autoscale(world, 0)
+      await world.visitors.during('none', async () => {
+        await world.within(countMs, () => world.running().length === 0)
+        // The leader forgets the stopped tasks.
+        await world.sleep(500)
+        await meanwhile()
+      })
+    },
+  },
+} satisfies Record<string, Operation>
+
+function scaleTo(replicas: number): Operation {
+  return {
+    verbs: ['services.scale'],
+    async play(world, meanwhile) {
+      const { operator, ledger, cluster } = world
+      const given = await operator.give({
+        words: `scale ${replicas}`,
+        sets: { mode: { replicas } },
+        async write(before) {
+          const service = await cluster.services.scale(names.service, replicas)
+          operator.limitsSlots(before, replicas)
+          ledger.replacesLoneTask ||= replicas === 1 && isRolling(service)
+          return service
+        },
+        wait: (service) => cluster.services.wait([service], { after: 'scale' }),
+        doubt: () =>
+          ledger.hasOverlap || world.running().length >= replicas ? undefined : `${world.running().length} containers run`,
+      })
+      await follow(world, given, meanwhile)
+    },
+  }
+}
+
+/** A service that may sleep keeps that setting. */
+async function autoscale({ operator, setting }: World, min: number): Promise<void> {
+  const before = await operator.read()
+  if (before.spec.autoscale !== undefined && before.spec.autoscale.min <= min) return
+  operator.limitsSlots(before, replicasMax)
+  await operator.set(`autoscale from ${min}`, { autoscale: autoscaleOf(setting, min) })
+}

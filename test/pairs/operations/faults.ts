@@ -1,0 +1,35 @@
+/** The drill's faults, as steps of a triple. Each hits the leader, or the host of the service's first task. */
+import { clusterUnrest } from '../../drill/simulated/judge-rest.js'
+import { interrupt } from '../../drill/simulated/outages.js'
+import type { Fault } from '../../drill/steps.js'
+import type { Operation } from './operation.js'
+
+/** The time that the tasks get after the cluster is whole again. */
+const recoveryMs = 10_000
+
+export const faults = {
+  'crash-leader': faultOf({ kind: 'restart-peer', host: 'leader', tasks: 'crash' }),
+  'cut-off-leader': faultOf({ kind: 'cut-cable', host: 'leader', seconds: 6 }),
+  'restart-peer': faultOf({ kind: 'restart-peer', host: 'db', tasks: 'stop-tasks' }),
+  'restart-engine': faultOf({ kind: 'restart-engine', host: 'db' }),
+  'power-cut': faultOf({ kind: 'power-cut', host: 'db', seconds: 12 }),
+} satisfies Record<string, Operation>
+
+function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
+  return {
+    verbs: [],
+    async play(world, meanwhile) {
+      const host = (fault.host === 'leader' ? world.leader : undefined) ?? world.firstHost
+      const suffer = async (): Promise<void> => {
+        world.tell(`FAULT ${fault.kind} ${host.name}`)
+        world.ledger.vacated.add(host.name)
+        world.ledger.faults++
+        await interrupt(world, fault, host)
+        await world.within(60_000, () => clusterUnrest(world) === undefined)
+        await world.sleep(recoveryMs)
+        world.ledger.faults--
+      }
+      await Promise.all([suffer(), world.sleep(world.time.between(0, 3_000)).then(meanwhile)])
+    },
+  }
+}

@@ -1,0 +1,17 @@
+/** The table of operations. A new entry is crossed with all others. */
+import { counts } from './counts.js'
+import { faults } from './faults.js'
+import type { Operation } from './operation.js'
+import { places } from './places.js'
+import { rollouts } from './rollouts.js'
+import { settings } from './settings.js'
+import { stacks } from './stacks.js'
+import { surroundings } from './surroundings.js'
+
+const operations = { ...rollouts, ...stacks, ...counts, ...settings, ...places, ...surroundings }
+
+export type StepName = keyof typeof operations | keyof typeof faults
+
+export const steps: Readonly<Record<StepName, Operation>> = { ...operations, ...faults }
+export const operationNames = Object.keys(operations) as readonly StepName[]
+export const faultNames = Object.keys(faults) as readonly StepName[]

@@ -1,0 +1,36 @@
+import type { Verb } from '../../../lib/contract/control.js'
+import type { Given } from '../world/operator.js'
+import type { Need, Shape } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+
+/** Plays whatever the case does during an operation. */
+export type Meanwhile = () => Promise<void>
+
+/** Something that an operator, the load or the app does to the service. It must cope with any state, and expects nothing. */
+export interface Operation {
+  /** The writing verbs that it calls or causes. */
+  readonly verbs: readonly Verb[]
+  /** The only shape to which it can apply. */
+  readonly shape?: Shape
+  readonly needs?: readonly Need[]
+  /** Calls `meanwhile` once, when it is under way. Then it lifts its own obstacles, and ends. */
+  play(world: World, meanwhile: Meanwhile): Promise<void>
+}
+
+/** A command that changes no container within this time waits for something, and so is under way too. */
+const beginMs = 1_500
+
+/** Resolves once an accepted command has started or ended a container. */
+export async function underWay(world: World, { isAccepted }: Given): Promise<void> {
+  const before = world.running()
+  const hasChanged = (): boolean =>
+    world.running().some((each) => each.state === 'stopping' || !before.includes(each)) || world.running().length < before.length
+  if (isAccepted) await world.within(beginMs, hasChanged)
+}
+
+/** The usual course of an operation that is one command. */
+export async function follow(world: World, given: Given, meanwhile: Meanwhile): Promise<void> {
+  await underWay(world, given)
+  await meanwhile()
+  await given.ended
+}

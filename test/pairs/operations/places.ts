@@ -1,0 +1,74 @@
+/** Operations that move tasks or data between the hosts. */
+import { deferred } from '../../../lib/base/deferred.js'
+import type { TransferCall, VolumeTransfer } from '../../../lib/contract/transfers.js'
+import { type HostName, hostAfter } from '../../drill/steps.js'
+import { names } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+import { follow, type Operation } from './operation.js'
+
+export const places = {
+  drain: {
+    verbs: ['nodes.availability'],
+    async play(world, meanwhile) {
+      const {
+        operator,
+        ledger,
+        cluster,
+        firstHost: { name, engine },
+      } = world
+      ledger.vacated.add(name)
+      const given = await operator.give({ words: `drain ${name}`, replacesTasks: true, write: () => cluster.nodes.drain(name) })
+      await follow(world, given, meanwhile)
+      await world.within(10_000, () => engine.containers.size === 0)
+      world.tell(`$ activate ${name}`)
+      await operator.insist(() => cluster.nodes.activate(name))
+    },
+  },
+  rebalance: {
+    verbs: ['services.rebalance'],
+    needs: ['crowd'],
+    async play(world, meanwhile) {
+      const write = () => world.cluster.services.rebalance(names.service)
+      await follow(world, await world.operator.give({ words: 'rebalance', write }), meanwhile)
+    },
+  },
+  move: {
+    verbs: ['volumes.move'],
+    shape: 'named-volume',
+    async play(world, meanwhile) {
+      const to = hostAfter(world.hosts.find(({ engine }) => engine.data.has(names.volume))?.name)
+      const command = transfer(world, (call) => world.cluster.volumes.move(names.volume, to, call))
+      await follow(world, await world.operator.give({ words: `move to ${to}`, replacesTasks: true, ...command }), meanwhile)
+    },
+  },
+  copy: {
+    verbs: ['volumes.copy'],
+    shape: 'named-volume',
+    async play(world, meanwhile) {
+      const { ended } = await world.operator.give({
+        words: 'copy',
+        ...transfer(world, (call) => world.cluster.volumes.copy(names.volume, call)),
+      })
+      await meanwhile()
+      await ended
+    },
+  },
+} satisfies Record<string, Operation>
+
+interface Begun {
+  readonly ended: Promise<unknown>
+  readonly to: string
+}
+
+/** A transfer is acknowledged with its first progress. */
+function transfer(world: World, run: (call: TransferCall) => Promise<VolumeTransfer>) {
+  return {
+    async write(): Promise<Begun> {
+      const begun = deferred<VolumeTransfer>()
+      const ended = run({ wait: true, onProgress: begun.resolve })
+      return { ended, to: (await Promise.race([begun.promise, ended])).to }
+    },
+    wait: ({ ended }: Begun) => ended,
+    doubt: ({ to }: Begun) => (world.host(to as HostName).engine.data.size > 0 ? undefined : `${to} has no data`),
+  }
+}

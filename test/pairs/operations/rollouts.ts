@@ -1,0 +1,96 @@
+/** Deploys, and the commands that steer them. */
+import type { Service } from '../../../lib/contract/service-state.js'
+import type { CanaryPolicy } from '../../../lib/model/canary.js'
+import { tagOf } from '../../drill/simulated/programs.js'
+import { type Given, isRolling } from '../world/operator.js'
+import { names, type Quality, withVersion } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+import { follow, type Operation, underWay } from './operation.js'
+
+/** A few visitors give this canary about twenty requests. */
+const timed = { percent: 50, promote: 5_000 }
+const manual = { percent: 10, promote: 'manual' } as const
+
+export const rollouts = {
+  deploy: deployOf('good'),
+  'deploy-crashing': deployOf('crashing'),
+  'deploy-never-healthy': deployOf('never-healthy'),
+  'deploy-deaf': deployOf('deaf'),
+  'deploy-faulty': {
+    verbs: ['services.replace'],
+    // Without any visitor, nothing could tell this version from a sound version.
+    play: (world, meanwhile) =>
+      world.visitors.during('few', async () => {
+        await deployOf('faulty', timed).play(world, meanwhile)
+      }),
+  },
+  'canary-promote': canaryOf('promote'),
+  'canary-abort': canaryOf('abort'),
+  pause: {
+    verbs: ['rollouts.steer'],
+    async play(world, meanwhile) {
+      const [{ operator }, { services }] = [world, world.cluster]
+      // It pauses the rollout that is open, or else its own.
+      if (!isRolling(await operator.read())) await underWay(world, await deploy(world, operator.newVersion('good')))
+      await operator.run({ words: 'pause', write: () => services.pauseRollout(names.service) })
+      await meanwhile()
+      await (await roll(world, 'resume', () => services.resumeRollout(names.service))).ended
+    },
+  },
+  rollback: {
+    verbs: ['rollouts.rollback'],
+    needs: ['history'],
+    play: async (world, meanwhile) =>
+      follow(world, await roll(world, 'rollback', () => world.cluster.services.rollback(names.service)), meanwhile),
+  },
+  restart: {
+    verbs: ['services.restart'],
+    play: async (world, meanwhile) =>
+      follow(world, await roll(world, 'restart', () => world.cluster.services.restart(names.service)), meanwhile),
+  },
+} satisfies Record<string, Operation>
+
+function deployOf(quality: Quality, canary?: CanaryPolicy): Operation {
+  return {
+    verbs: ['services.replace'],
+    play: async (world, meanwhile) => follow(world, await deploy(world, world.operator.newVersion(quality), canary), meanwhile),
+  }
+}
+
+function canaryOf(decision: 'promote' | 'abort'): Operation {
+  return {
+    verbs: ['rollouts.decide'],
+    async play(world, meanwhile) {
+      const { operator, ledger, cluster } = world
+      const version = operator.newVersion('good')
+      await (await deploy(world, version, manual)).ended
+      await meanwhile()
+      // The operator decides only about this version, not about a later deploy.
+      if (tagOf((await operator.read()).spec.task.image) !== version) return
+      if (decision === 'promote') ledger.unpromoted.clear()
+      await (await roll(world, decision, () => cluster.services[`${decision}Rollout`](names.service))).ended
+    },
+  }
+}
+
+async function deploy(world: World, version: string, canary?: CanaryPolicy): Promise<Given> {
+  const { cluster, setting, ledger, judge } = world
+  ledger.deploys(version, canary)
+  const given = await roll(world, `deploy ${version}`, () =>
+    cluster.services.update(names.service, (spec) => withVersion(spec, setting, version, canary)),
+  )
+  void given.ended.then((error) => judge.evidence.deployEnded(version, error))
+  return given
+}
+
+/** Gives a command that begins or continues a rollout. */
+function roll({ operator, cluster, judge }: World, words: string, write: () => Promise<Service>): Promise<Given> {
+  return operator.give({
+    words,
+    write,
+    wait: (service) => cluster.services.wait([service], { after: words === 'restart' ? 'restart' : 'deploy' }),
+    doubt: (service) => judge.evidence.doubtOf(service),
+    // The other commands continue a rollout, during which the autoscaler may have shrunk the service.
+    ...(!['resume', 'promote', 'abort'].includes(words) && { replacesTasks: true }),
+  })
+}

@@ -1,0 +1,60 @@
+/** The service as the only member of a stack. */
+import { deferred } from '../../../lib/base/deferred.js'
+import type { Service } from '../../../lib/contract/service-state.js'
+import type { DeployResult, StackEvent } from '../../../lib/contract/stacks.js'
+import type { LongCall } from '../../../lib/contract/waiting.js'
+import type { Given } from '../world/operator.js'
+import { stackOf } from '../world/set-up.js'
+import { names, replicasMax, withVersion } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+import { follow, type Operation } from './operation.js'
+
+export const stacks = {
+  'stack-deploy': {
+    verbs: ['releases.begin', 'releases.report'],
+    needs: ['stack'],
+    async play(world, meanwhile) {
+      const version = world.operator.newVersion('good')
+      world.ledger.deploys(version, undefined)
+      // The files state the service's present settings.
+      const given = await release(world, `stack deploy ${version}`, ({ spec }, call) =>
+        world.cluster.stacks.deploy({ loaded: stackOf(withVersion(spec, world.setting, version)) }, call),
+      )
+      await follow(world, given, meanwhile)
+    },
+  },
+  'stack-rollback': {
+    verbs: ['releases.begin', 'releases.report'],
+    needs: ['stack', 'history'],
+    async play(world, meanwhile) {
+      // This command asks for all settings of the earlier release.
+      world.ledger.settings = {}
+      world.ledger.unpromoted.clear()
+      const given = await release(world, 'stack rollback', (before, call) => {
+        world.operator.limitsSlots(before, replicasMax)
+        return world.cluster.stacks.rollback(names.stack, call)
+      })
+      await follow(world, given, meanwhile)
+    },
+  },
+} satisfies Record<string, Operation>
+
+/** A stack's command is acknowledged when it begins to wait. */
+function release(
+  { operator, judge }: World,
+  words: string,
+  run: (before: Service, call: LongCall<StackEvent>) => Promise<DeployResult>,
+): Promise<Given> {
+  return operator.give({
+    words,
+    replacesTasks: true,
+    async write(before) {
+      const waiting = deferred()
+      const ended = run(before, { onProgress: ({ type }) => type === 'waiting' && waiting.resolve() })
+      await Promise.race([waiting.promise, ended])
+      return { ended, service: await operator.read() }
+    },
+    wait: ({ ended }) => ended,
+    doubt: ({ service }) => judge.evidence.doubtOf(service),
+  })
+}

@@ -1,0 +1,94 @@
+/** States of the app, and work beside the service. */
+import { clusterOver } from '../../../lib/client/cluster.js'
+import { callerIn } from '../../../lib/client/namespaces.js'
+import type { Container } from '../../drill/simulated/engine.js'
+import { judgeTeamWork } from '../judges/namespaces.js'
+import { isGood, names, sideSpec } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+import type { Operation } from './operation.js'
+
+/** The time in which a ready check's result reaches the leader and the proxies. */
+const noticeMs = 800
+
+export const surroundings = {
+  unready: {
+    verbs: [],
+    needs: ['ready-check'],
+    async play(world, meanwhile) {
+      const [[container], { lastUnready }] = [serving(world), world.ledger]
+      if (container === undefined) return await meanwhile()
+      world.tell(`slot ${container.slot} (${container.program.version}) turns unready`)
+      container.isUnready = true
+      // Until the leader knows, it may stop the other tasks.
+      lastUnready.add(container)
+      await world.sleep(noticeMs)
+      if (serving(world).length > 0) lastUnready.delete(container)
+      await meanwhile()
+      world.tell(`slot ${container.slot} turns ready`)
+      container.isUnready = false
+      await world.sleep(noticeMs)
+      lastUnready.delete(container)
+    },
+  },
+  'busy-worker': {
+    verbs: ['queues.add', 'queues.exchange', 'leases.open', 'leases.renew', 'leases.close'],
+    needs: ['workers'],
+    async play(world, meanwhile) {
+      const { workers, operator } = world
+      const jobs = Array.from({ length: Math.max(1, serving(world).length) }, () => `job${world.serial()}`)
+      await operator.run({ words: 'add a job for each worker', write: () => workers.add(jobs) })
+      await world.within(2_000, () => workers.busy.size >= jobs.length)
+      // Only the highest slot stays busy, because a shrink by slot numbers would stop it first.
+      const kept = world
+        .running()
+        .flatMap((each) => workers.busy.get(each)?.job ?? [])
+        .at(-1)
+      for (const job of jobs) if (job !== kept) workers.held.delete(job)
+      await world.sleep(noticeMs)
+      await meanwhile()
+      for (const job of jobs) workers.held.delete(job)
+    },
+  },
+  'dependency-canary': {
+    verbs: ['services.replace', 'rollouts.decide'],
+    needs: ['dependency'],
+    async play({ operator, cluster: { services } }, meanwhile) {
+      const spec = sideSpec(names.dependency, operator.newVersion('good'), { promote: 'manual' })
+      await operator.run({
+        words: 'deploy a canary of the dependency',
+        write: () => services.update(spec.name, () => spec),
+        wait: (service) => services.wait([service]),
+      })
+      await meanwhile()
+      await operator.run({
+        words: 'promote the dependency',
+        write: () => services.promoteRollout(spec.name),
+        wait: (service) => services.wait([service]),
+      })
+    },
+  },
+  neighbour: {
+    verbs: ['namespaces.create', 'services.create'],
+    async play(world, meanwhile) {
+      const team = `team${world.serial()}`
+      const { services } = clusterOver(callerIn(team, world.terminal.caller), world.time.clock)
+      world.tell(`$ ${team} deploys a service of the same name`)
+      const isCreated = await judgeTeamWork(world, team, 'first', async () => {
+        await world.cluster.namespaces.create({ name: team })
+        await services.create(sideSpec(names.service, 'first'), { wait: true })
+      })
+      const update = () => services.update(names.service, () => sideSpec(names.service, 'second'), { wait: true })
+      await Promise.all([isCreated ? judgeTeamWork(world, team, 'second', update) : Promise.resolve(), meanwhile()])
+    },
+  },
+} satisfies Record<string, Operation>
+
+/** The ready containers of good, promoted versions. */
+function serving(world: World): readonly Container[] {
+  return world
+    .running()
+    .filter(
+      ({ state, isUnready, program: { version } }) =>
+        state === 'healthy' && !isUnready && isGood(version) && !world.ledger.unpromoted.has(version),
+    )
+}

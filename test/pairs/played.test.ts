@@ -1,0 +1,17 @@
+import { fileURLToPath } from 'node:url'
+import { formatCase } from './case.js'
+import { allPairs, mixed } from './draw.js'
+import { knownFailures } from './exceptions.js'
+import { holdCases } from './hold-cases.js'
+
+const onceFailed = fileURLToPath(new URL('../../../test/pairs/once-failed.cases', import.meta.url))
+const sample = mixed(allPairs()).slice(0, 60).map(formatCase)
+const repeated = 'named-volume: busy-worker + crash-leader + deploy; move'
+const cases = [repeated, repeated, ...sample].join('\n')
+
+// One process plays all, because its first cases are the slowest.
+holdCases('a fixed sample, and the cases that once failed', ['--story', '--case', cases, '--replay', onceFailed], (t, output) => {
+  const [first, second] = output.split('\n\n')
+  t.equal(first, second, 'a case gives the same story each time')
+  for (const { name } of knownFailures) t.ok(output.includes(name), `the known failure still occurs: ${name}`)
+})

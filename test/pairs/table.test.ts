@@ -1,0 +1,54 @@
+import t from 'tap'
+import { traitsOf, verbNames } from '../../lib/contract/control.js'
+import { readArguments } from './arguments.js'
+import { type Case, formatCase, parseCases } from './case.js'
+import { allPairs, drawTriples } from './draw.js'
+import { exemptions } from './exemptions.js'
+import { faultNames, steps } from './operations/index.js'
+import { shrink } from './shrink.js'
+
+const chosen = (...flags: string[]): string[] => [...readArguments(flags, '.').cases].map(formatCase)
+
+t.test('each verb that writes is an operation or an exemption, and not both', async (t) => {
+  const played = new Set(Object.values(steps).flatMap(({ verbs }) => verbs))
+  t.strictSame(
+    [...played, ...Object.values(exemptions).flat()].sort(),
+    verbNames.filter((verb) => traitsOf(verb).effect === 'write').sort(),
+  )
+})
+
+t.test('the shards together hold each pair once', async (t) => {
+  t.equal([...chosen('--shard', '1/2'), ...chosen('--shard', '2/2')].sort().join(), allPairs().map(formatCase).sort().join())
+})
+
+t.test('a pair is played during and after, in the shapes to which it applies', async (t) => {
+  t.strictSame(chosen('--first', 'sleep', '--second', 'move').sort(), ['named-volume: sleep + move', 'named-volume: sleep; move'])
+})
+
+t.test('a triple has a fault between its operations, and its text replays it', async (t) => {
+  const triples = drawTriples(1)
+  for (const triple of Array.from({ length: 10 }, () => triples.next().value)) {
+    t.match(
+      triple.groups
+        .flat()
+        .map((name) => (faultNames.includes(name) ? 'F' : 'o'))
+        .join(''),
+      /^o(Fo|oF)o$/,
+    )
+    t.strictSame(parseCases(`${formatCase(triple)} # a note\n`), [triple])
+  }
+})
+
+t.test('a failure shrinks to the steps and overlaps that it needs', async (t) => {
+  const [triple] = parseCases('stop-first: guard + power-cut + rollback; sleep @7')
+  const shortest = await shrink(triple as Case, async (simpler) => /guard.*rollback/.test(formatCase(simpler)))
+  t.equal(formatCase(shortest), 'stop-first: guard; rollback @7')
+})
+
+t.test('wrong flags are refused with what was expected', async (t) => {
+  t.throws(() => chosen('--case', 'stop-first: move'), /expected one of deploy, .*got "move"/)
+  t.throws(() => chosen('--shard', '3/2'), /expected a part/)
+  t.throws(() => chosen('--minutes', '1'), /needs --seed/)
+  t.throws(() => chosen('--seed', '1', '--shape', 'stop-first'), /leave out --shape/)
+  t.throws(() => chosen('--operation', 'move', '--shape', 'stop-first'), /no case matches/)
+})

@@ -1,0 +1,109 @@
+/** A node's proxy without sockets. It follows `lib/ingress/proxy/dialer`, with the real catalog, balancer and canary counter. */
+import type { TaskTraffic } from '../../../lib/agent/task-traffic.js'
+import type { ProxyAnswer, ProxyRequest } from '../../../lib/contract/peers/proxy.js'
+import { Balancer, CanaryCounter, Catalog } from '../../../lib/discovery/index.js'
+import type { CatalogService } from '../../../lib/model/catalog.js'
+import type { Container } from '../../drill/simulated/engine.js'
+import type { Host } from '../../drill/simulated/host.js'
+import type { Peer } from '../../drill/simulated/peer.js'
+import type { Site, SiteProxy } from '../../drill/simulated/site.js'
+import { names } from './shapes.js'
+
+export interface Answer {
+  readonly status: 200 | 404 | 500 | 503
+  /** The version that answered. */
+  readonly version?: string
+}
+
+export interface Request {
+  /** A request counts against a canary's port only at its first failed connection. */
+  hasFailed: boolean
+}
+
+export function proxyAt(host: Host | undefined): VisitedProxy | undefined {
+  return host?.peer?.proxy as VisitedProxy | undefined
+}
+
+export class VisitedProxy implements SiteProxy {
+  readonly #site: Site
+  readonly #peer: Peer
+  readonly #host: Host
+  readonly #catalog = new Catalog()
+  readonly #balancer: Balancer
+  readonly #canaries: CanaryCounter
+  /** The health of the tasks that the agent has opened. */
+  readonly #local = new Map<string, string>()
+  #usedAtMs: number
+  #isWaking = false
+
+  readonly traffic: TaskTraffic = {
+    updateCatalog: (update) => this.#catalog.apply(update),
+    reserve: async ({ spec }) => (spec.ports ?? []).map(({ target = 0 }) => target),
+    open: ({ id }) => void this.#local.set(id, 'healthy'),
+    setHealth: (task, health) => void (this.#local.has(task) && this.#local.set(task, health)),
+    drain: (task) => void this.#local.delete(task),
+    close: (task) => void this.#local.delete(task),
+  }
+
+  constructor(site: Site, peer: Peer, host: Host) {
+    this.#site = site
+    this.#peer = peer
+    this.#host = host
+    this.#balancer = new Balancer(this.#catalog, site.time.random)
+    this.#canaries = new CanaryCounter(this.#catalog, String(site.serial()))
+    this.#usedAtMs = site.time.nowMs
+  }
+
+  /** The service with its routes and their guards, as this node knows it. */
+  get service(): CatalogService | undefined {
+    return this.#catalog.named(names.service)
+  }
+
+  answer(request: ProxyRequest): ProxyAnswer | undefined {
+    if (request.type === 'canaries') return { canaries: this.#canaries.reports() }
+    if (request.type === 'idle') return { idleMs: request.services.map(() => this.#site.time.nowMs - this.#usedAtMs) }
+    if (request.type !== 'probe') return undefined
+    const found = this.#connect(request.task)
+    return typeof found === 'string' ? { problem: `the connection is ${found}` } : {}
+  }
+
+  /** Tries each ready task once. Undefined if the visitor has to wait. */
+  pass(request: Request): Answer | undefined {
+    const [{ service }, { time, hosts, network }] = [this, this.#site]
+    if (!service?.routes?.length) return { status: 404 }
+    this.#usedAtMs = time.nowMs
+    const tried = new Set<string>()
+    const pick = () => this.#balancer.pick({ service: service.id }, time.nowMs, tried)
+    for (let task = pick(); task !== undefined; task = pick()) {
+      const { id, node } = task
+      const far = proxyAt(hosts.find(({ peer, name }) => peer?.node === node && network.reaches(this.#host.name, name)))
+      const found = far === undefined ? 'not offered' : far.#connect(id)
+      if (typeof found !== 'string') return this.#serve(found)
+      if (found === 'refused' && !request.hasFailed) this.#canaries.refused(id)
+      request.hasFailed = true
+      tried.add(id)
+    }
+    if (tried.size === 0 && this.#catalog.tasksOf(service.id).some(({ isUnready }) => isUnready)) return { status: 503 }
+    if (service.isAsleep && !this.#isWaking) void this.#wake()
+    return undefined
+  }
+
+  #connect(task: string): Container | 'refused' | 'not offered' {
+    if ((this.#local.get(task) ?? 'unready') === 'unready') return 'not offered'
+    const container = [...this.#host.engine.containers].find((each) => each.task === task)
+    return container?.state === 'healthy' && !container.program.version.endsWith('deaf') ? container : 'refused'
+  }
+
+  #serve({ task, program: { version } }: Container): Answer {
+    const status = version.endsWith('faulty') ? 500 : 200
+    this.#canaries.answered(task, { status })
+    return { status, version }
+  }
+
+  async #wake(): Promise<void> {
+    this.#isWaking = true
+    // After a failure, the next attempt of a waiting visitor asks again.
+    await this.#peer.wake(names.service).catch(() => undefined)
+    this.#isWaking = false
+  }
+}

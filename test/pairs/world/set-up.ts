@@ -1,0 +1,33 @@
+/** Starts the cluster, and gives the service one or two good versions. */
+import type { Stack } from '../../../lib/compose/loaded-stack.js'
+import type { ServiceSpec } from '../../../lib/model/service.js'
+import { clusterUnrest } from '../../drill/simulated/judge-rest.js'
+import { baseSpec, names, sideSpec, withVersion } from './shapes.js'
+import type { World } from './world.js'
+
+export async function setUp(world: World): Promise<void> {
+  const {
+    setting,
+    operator,
+    cluster: { services, stacks, nodes },
+  } = world
+  for (const host of world.hosts) host.startPeer()
+  await world.within(60_000, () => clusterUnrest(world) === undefined)
+  const paused = setting.needs.has('crowd') ? ['h2', 'h3'] : []
+  for (const host of paused) await nodes.pause(host)
+  if (setting.needs.has('dependency')) await services.create(sideSpec(names.dependency, 'v0-good'))
+  // A second version costs as much as an operation. The cases that do not go back to it get one by chance.
+  const hasHistory = setting.needs.has('history') || world.time.random() < 0.2
+  for (const version of Array.from({ length: hasHistory ? 2 : 1 }, () => operator.newVersion('good'))) {
+    const spec = withVersion(baseSpec(setting), setting, version)
+    if (setting.needs.has('stack')) await stacks.deploy({ loaded: stackOf(spec) })
+    else if (world.running().length === 0) await services.create(spec, { wait: true })
+    else await services.update(names.service, () => spec, { wait: true })
+  }
+  for (const host of paused) await nodes.activate(host)
+}
+
+export function stackOf(spec: ServiceSpec): Stack {
+  const rest = { builds: [], paths: [], secrets: [], configs: [], networks: [], leftOut: [], notHonoured: [], warnings: [] }
+  return { name: names.stack, file: 'compose.yaml', services: [spec], ...rest }
+}

@@ -1,0 +1,78 @@
+/** The visitors of the service's route. They take the hosts in turn, and never repeat a request. */
+import { proxyAt, type Request, type VisitedProxy } from './proxy.js'
+import { replicasMax, requestsPerReplica, visitorWaitMs } from './shapes.js'
+import type { World } from './world.js'
+
+const tickMs = 250
+/** Visitors for each tick. Of the loads that operations ask for at one time, the first in this list wins. */
+const loads = { many: (replicasMax * requestsPerReplica * tickMs) / 1_000, few: 1, none: 0 }
+type Load = keyof typeof loads
+/** Enough to show a canary's share, and too few to make the service grow. */
+const groupSize = 18
+/** The real proxies report their rates over two seconds too. */
+const windowMs = 2_000
+
+interface Visitor extends Request {
+  readonly proxy: VisitedProxy
+  readonly untilMs: number
+}
+
+export class Visitors {
+  readonly #world: World
+  readonly #asked: Load[] = []
+  readonly #waiting = new Set<Visitor>()
+  #arrivalsMs: number[] = []
+  #turn = 0
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  get perSecond(): number {
+    this.#arrivalsMs = this.#arrivalsMs.filter((atMs) => atMs > this.#world.time.nowMs - windowMs)
+    return (this.#arrivalsMs.length * 1_000) / windowMs
+  }
+
+  start(): void {
+    this.#world.time.clock.every(tickMs, () => {
+      for (const visitor of this.#waiting) this.#attempt(visitor)
+      this.#arrive(loads[(Object.keys(loads) as Load[]).find((load) => this.#asked.includes(load)) ?? 'few'])
+    })
+  }
+
+  async during(load: Load, work: () => Promise<void>): Promise<void> {
+    this.#world.tell(`visitors: ${load}`)
+    this.#asked.push(load)
+    await work()
+    this.#asked.splice(this.#asked.indexOf(load), 1)
+  }
+
+  /** Sends a group, and resolves once they and all earlier visitors have their answers. */
+  async sendGroup(): Promise<void> {
+    this.#world.tell('a group of visitors arrives')
+    this.#arrive(groupSize)
+    const waiting = [...this.#waiting]
+    await this.#world.within(2 * visitorWaitMs, () => !waiting.some((visitor) => this.#waiting.has(visitor)))
+  }
+
+  #arrive(count: number): void {
+    const { hosts, time, judge } = this.#world
+    for (let left = count; left > 0; left--) {
+      const proxy = proxyAt(hosts[this.#turn++ % hosts.length])
+      if (proxy === undefined) continue
+      this.#arrivalsMs.push(time.nowMs)
+      judge.settings.met(proxy, proxy.service?.routes ?? [])
+      this.#attempt({ proxy, untilMs: time.nowMs + visitorWaitMs, hasFailed: false })
+    }
+  }
+
+  #attempt(visitor: Visitor): void {
+    const { time, judge } = this.#world
+    const answer = visitor.proxy.pass(visitor)
+    if (answer === undefined && time.nowMs < visitor.untilMs) this.#waiting.add(visitor)
+    else {
+      this.#waiting.delete(visitor)
+      judge.answered(answer ?? { status: 503 })
+    }
+  }
+}

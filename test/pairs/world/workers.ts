@@ -1,0 +1,62 @@
+/** Runs a real queue worker in each healthy container of the service. A job lasts until the case releases it. */
+import { Coordinator } from '../../../lib/coordination/index.js'
+import { createQueue } from '../../../lib/queue/index.js'
+import type { Container } from '../../drill/simulated/engine.js'
+import { names } from './shapes.js'
+import type { World } from './world.js'
+
+export class Workers {
+  /** The job that each container runs. */
+  readonly busy = new Map<Container, { readonly job: string; readonly sinceMs: number }>()
+  /** The jobs that may not end yet. */
+  readonly held = new Set<string>()
+  /** The acknowledged jobs that no worker has finished. */
+  readonly owed = new Set<string>()
+  readonly #world: World
+  readonly #stops = new Map<Container, () => Promise<void>>()
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  /** Starts and stops the workers with their containers. */
+  follow(): void {
+    if (!this.#world.setting.needs.has('workers')) return
+    for (const each of this.#world.running()) if (each.state === 'healthy' && !this.#stops.has(each)) this.#start(each)
+    for (const [container, stop] of this.#stops) {
+      if (container.state === 'healthy') continue
+      this.#stops.delete(container)
+      void stop()
+    }
+  }
+
+  async add(jobs: readonly string[]): Promise<void> {
+    for (const job of jobs) this.held.add(job)
+    await this.#connect({}).queue.addMany(jobs.map((id) => ({ id, data: id, attemptsMax: 10 })))
+    for (const job of jobs) this.owed.add(job)
+  }
+
+  #start(container: Container): void {
+    const world = this.#world
+    const { app, queue } = this.#connect({ task: container.task })
+    const worker = queue.work(async ({ id: job, signal }) => {
+      world.tell(`slot ${container.slot} begins ${job}`)
+      this.busy.set(container, { job, sinceMs: world.time.nowMs })
+      await world.within(Number.POSITIVE_INFINITY, () => signal.aborted || !this.held.has(job))
+      this.busy.delete(container)
+      if (!signal.aborted) this.owed.delete(job)
+    })
+    this.#stops.set(container, async () => {
+      void world.judge.serving.workerStops(container)
+      await worker.stop({ timeoutMs: 0 })
+      await app.stop()
+    })
+  }
+
+  #connect(place: { readonly task?: string }) {
+    const [{ caller, cluster }, { clock, random }] = [this.#world.terminal, this.#world.time]
+    const node = `app${this.#world.serial()}`
+    const app = new Coordinator({ caller, clock, random, logger: { warn: () => undefined }, self: () => ({ node }), ...place })
+    return { app, queue: createQueue<string>({ duties: app.api.duties, queues: cluster.queues }, names.queue) }
+  }
+}

@@ -1,0 +1,84 @@
+/** The site of one case: the drill's hosts, with one service, its visitors, its operator and the judges. */
+import { pause } from '../../../lib/base/pause.js'
+import type { Assigned } from '../../../lib/drivers/driver.js'
+import { type Container, isRunning } from '../../drill/simulated/engine.js'
+import type { Host } from '../../drill/simulated/host.js'
+import type { Peer } from '../../drill/simulated/peer.js'
+import { type Behaviour, behaviourOf, type Program, tagOf } from '../../drill/simulated/programs.js'
+import { Site } from '../../drill/simulated/site.js'
+import { Terminal } from '../../drill/simulated/terminal.js'
+import { Judges } from '../judges/index.js'
+import { Ledger } from './ledger.js'
+import { Operator } from './operator.js'
+import { VisitedProxy } from './proxy.js'
+import { names, type Setting } from './shapes.js'
+import { Visitors } from './visitors.js'
+import { Workers } from './workers.js'
+
+const lookEveryMs = 200
+
+export class World extends Site {
+  readonly setting: Setting
+  readonly terminal: Terminal = new Terminal(this)
+  readonly cluster = this.terminal.cluster
+  readonly ledger = new Ledger()
+  readonly judge: Judges = new Judges(this)
+  readonly operator: Operator = new Operator(this)
+  readonly visitors: Visitors = new Visitors(this)
+  readonly workers: Workers = new Workers(this)
+
+  constructor(seed: number, setting: Setting, tickMs: number) {
+    super(seed, { engines: 0.25, tickMs })
+    this.setting = setting
+  }
+
+  programOf({ serviceName = '', spec: { image, namespace } }: Assigned): Program {
+    const name = namespace === undefined ? serviceName : `${namespace}/${serviceName}`
+    return {
+      name,
+      role: 'app',
+      version: tagOf(image),
+      settings: '',
+      ...(image?.includes('image-volume') && { volumePath: '/data' }),
+    }
+  }
+
+  behaviourOf(program: Program): Behaviour {
+    const { afterMs, outcome } = behaviourOf(program, this.time)
+    return { afterMs: afterMs * this.pace.engines, outcome }
+  }
+
+  proxyOf(peer: Peer, host: Host): VisitedProxy {
+    return new VisitedProxy(this, peer, host)
+  }
+
+  requestsPerSecond(): number {
+    return this.visitors.perSecond
+  }
+
+  /** The running containers of a service, by slot. */
+  running(name: string = names.service): readonly Container[] {
+    return this.containers()
+      .filter((each) => each.program.name === name && isRunning(each))
+      .sort((a, b) => a.slot - b.slot)
+  }
+
+  /** The host of the service's first container. */
+  get firstHost(): Host {
+    const [first] = this.running()
+    return (
+      this.hosts.find(({ engine }) => (first ? engine.containers.has(first) : engine.data.has(names.volume))) ?? this.host('h1')
+    )
+  }
+
+  sleep(ms: number): Promise<void> {
+    return pause(this.time.clock, ms)
+  }
+
+  /** Resolves with false if the condition does not hold in time. Only a judge decides whether that is a fault. */
+  async within(ms: number, holds: () => boolean | Promise<boolean>): Promise<boolean> {
+    for (const endMs = this.time.nowMs + ms; !(await holds()); await this.sleep(lookEveryMs))
+      if (this.time.nowMs >= endMs) return false
+    return true
+  }
+}
