@@ -1,4 +1,5 @@
 /** Plays one case in virtual time. The same case always gives the same story. */
+import { seededRandom } from '../../lib/base/random.js'
 import { clusterKeys, found } from '../drill/simulated/founding.js'
 import { withCollectableSignals } from '../drill/simulated/signals.js'
 import { type Case, seedOf } from './case.js'
@@ -30,7 +31,7 @@ export async function play(given: Case): Promise<Played> {
   const tickMs = names.some((name) => faultNames.includes(name)) ? 333 : 1_500
   const world = new World(seedOf(given), { shape: given.shape, needs }, tickMs)
   const { judge, time, story, operator } = world
-  for (const keys of await clusterKeys(1)) found(world, keys)
+  for (const keys of await clusterKeys(1)) found(world, keys, seededRandom(1))
   const escaped = (error: unknown): void => judge.escaped(error)
   const waits: string[] = []
   process.on('unhandledRejection', escaped)

@@ -16,6 +16,8 @@ import { epochMs } from './time.js'
 export const backupKey = { salt: new Uint8Array(16), key: new Uint8Array(32).fill(7) }
 
 const planned: PlannedFounder[] = []
+/** Certificates by cluster and node. Issuing them anew would cost a twentieth of a pair. */
+const issued = new Map<string, Uint8Array>()
 
 /** The keys of `count` clusters. They are made outside virtual time and shared by all seeds. */
 export async function clusterKeys(count: number): Promise<PlannedFounder[]> {
@@ -25,11 +27,14 @@ export async function clusterKeys(count: number): Promise<PlannedFounder[]> {
 }
 
 /** Three managers found the cluster together. Its level then rises to that of their release. */
-export function found({ hosts, time }: Site, { cluster, dataKey, access, keys }: PlannedFounder): void {
+export function found({ hosts, time }: Site, { cluster, dataKey, access, keys }: PlannedFounder, idRandom = time.random): void {
   const members = shuffle(time.random, hosts).map(({ name, address }, at) => {
-    const id = makeId(time.random)
+    const id = makeId(idRandom)
     const subject = { cluster, role: 'manager', id } as const
-    const certificate = issueFrom(access, { cluster, dataKey, nowMs: epochMs }, subject, keys.keys.publicKey, lifetimes.nodeMs)
+    const certificate =
+      issued.get(cluster + id) ??
+      issueFrom(access, { cluster, dataKey, nowMs: epochMs }, subject, keys.keys.publicKey, lifetimes.nodeMs)
+    issued.set(cluster + id, certificate)
     return { id, raftId: at + 1, certificate, name, address, availability: 'active', labels: {} } as const
   })
   const managers = members.map(({ id, address }) => ({ node: id, address }))

@@ -31,7 +31,7 @@ export const surroundings = {
     },
   },
   'busy-worker': {
-    verbs: ['queues.add', 'queues.exchange', 'leases.open', 'leases.renew', 'leases.close'],
+    verbs: ['queues.add', 'queues.exchange', 'leases.open', 'leases.setTask', 'leases.renew', 'leases.close'],
     needs: ['workers'],
     async play(world, meanwhile) {
       const { workers, operator } = world
