@@ -22,7 +22,7 @@ export const exceptions: readonly Rule[] = [
   {
     name: 'a canary fails its share',
     reason: 'These errors are the evidence against the version. The judge of shares limits them.',
-    covers: ({ kind, version = '' }, { ledger }) => kind === 'error-answer' && ledger.canaries.has(version),
+    covers: ({ kind, version = '' }, { ledger }) => kind === 'error-answer' && ledger.unpromoted.has(version),
   },
   {
     name: 'the last serving task turns unready',

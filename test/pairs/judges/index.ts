@@ -74,6 +74,7 @@ export class Judges implements Witness {
     this.data.look()
     if (service.stale) return
     if (settings === ledger.settings) this.settings.read(service)
+    if (settings === ledger.settings && service.desired > 1 && this.#world.serving().length > 1) ledger.replacesLoneTask = false
     this.evidence.read(service)
     await this.due.read(service)
   }

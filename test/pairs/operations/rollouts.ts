@@ -67,7 +67,7 @@ function canaryOf(decision: 'promote' | 'abort'): Operation {
       await meanwhile()
       // The operator decides only about this version, not about a later deploy.
       if (tagOf((await operator.read()).spec.task.image) !== version) return
-      if (decision === 'promote') ledger.unpromoted.clear()
+      if (decision === 'promote') ledger.unpromoted.delete(version)
       await (await roll(world, decision, () => cluster.services[`${decision}Rollout`](names.service))).ended
     },
   }
@@ -75,7 +75,7 @@ function canaryOf(decision: 'promote' | 'abort'): Operation {
 
 async function deploy(world: World, version: string, canary?: CanaryPolicy): Promise<Given> {
   const { cluster, setting, ledger, judge } = world
-  ledger.deploys(version, canary)
+  if (canary !== undefined) ledger.deploysCanary(version, canary)
   const given = await roll(world, `deploy ${version}`, () =>
     cluster.services.update(names.service, (spec) => withVersion(spec, setting, version, canary)),
   )

@@ -15,7 +15,6 @@ export const stacks = {
     needs: ['stack'],
     async play(world, meanwhile) {
       const version = world.operator.newVersion('good')
-      world.ledger.deploys(version, undefined)
       // The files state the service's present settings.
       const given = await release(world, `stack deploy ${version}`, ({ spec }, call) =>
         world.cluster.stacks.deploy({ loaded: stackOf(withVersion(spec, world.setting, version)) }, call),
@@ -29,7 +28,6 @@ export const stacks = {
     async play(world, meanwhile) {
       // This command asks for all settings of the earlier release.
       world.ledger.settings = {}
-      world.ledger.unpromoted.clear()
       const given = await release(world, 'stack rollback', (before, call) => {
         world.operator.limitsSlots(before, replicasMax)
         return world.cluster.stacks.rollback(names.stack, call)

@@ -1,10 +1,8 @@
 /** States of the app, and work beside the service. */
 import { clusterOver } from '../../../lib/client/cluster.js'
 import { callerIn } from '../../../lib/client/namespaces.js'
-import type { Container } from '../../drill/simulated/engine.js'
 import { judgeTeamWork } from '../judges/namespaces.js'
-import { isGood, names, sideSpec } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { names, sideSpec } from '../world/shapes.js'
 import type { Operation } from './operation.js'
 
 /** The time in which a ready check's result reaches the leader and the proxies. */
@@ -15,14 +13,14 @@ export const surroundings = {
     verbs: [],
     needs: ['ready-check'],
     async play(world, meanwhile) {
-      const [[container], { lastUnready }] = [serving(world), world.ledger]
+      const [[container], { lastUnready }] = [world.serving(), world.ledger]
       if (container === undefined) return await meanwhile()
       world.tell(`slot ${container.slot} (${container.program.version}) turns unready`)
       container.isUnready = true
       // Until the leader knows, it may stop the other tasks.
       lastUnready.add(container)
       await world.sleep(noticeMs)
-      if (serving(world).length > 0) lastUnready.delete(container)
+      if (world.serving().length > 0) lastUnready.delete(container)
       await meanwhile()
       world.tell(`slot ${container.slot} turns ready`)
       container.isUnready = false
@@ -35,7 +33,7 @@ export const surroundings = {
     needs: ['workers'],
     async play(world, meanwhile) {
       const { workers, operator } = world
-      const jobs = Array.from({ length: Math.max(1, serving(world).length) }, () => `job${world.serial()}`)
+      const jobs = Array.from({ length: Math.max(1, world.serving().length) }, () => `job${world.serial()}`)
       await operator.run({ words: 'add a job for each worker', write: () => workers.add(jobs) })
       await world.within(2_000, () => workers.busy.size >= jobs.length)
       // Only the highest slot stays busy, because a shrink by slot numbers would stop it first.
@@ -82,13 +80,3 @@ export const surroundings = {
     },
   },
 } satisfies Record<string, Operation>
-
-/** The ready containers of good, promoted versions. */
-function serving(world: World): readonly Container[] {
-  return world
-    .running()
-    .filter(
-      ({ state, isUnready, program: { version } }) =>
-        state === 'healthy' && !isUnready && isGood(version) && !world.ledger.unpromoted.has(version),
-    )
-}

@@ -11,7 +11,7 @@ import { Judges } from '../judges/index.js'
 import { Ledger } from './ledger.js'
 import { Operator } from './operator.js'
 import { VisitedProxy } from './proxy.js'
-import { names, type Setting } from './shapes.js'
+import { isGood, names, type Setting } from './shapes.js'
 import { Visitors } from './visitors.js'
 import { Workers } from './workers.js'
 
@@ -61,6 +61,14 @@ export class World extends Site {
     return this.containers()
       .filter((each) => each.program.name === name && isRunning(each))
       .sort((a, b) => a.slot - b.slot)
+  }
+
+  /** The ready containers of good, promoted versions. */
+  serving(): readonly Container[] {
+    return this.running().filter(
+      ({ state, isUnready, program: { version } }) =>
+        state === 'healthy' && !isUnready && isGood(version) && !this.ledger.unpromoted.has(version),
+    )
   }
 
   /** The host of the service's first container. */
