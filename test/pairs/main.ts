@@ -34,7 +34,7 @@ async function playAll({ cases, minutes, output }: Asked): Promise<void> {
   for (const given of cases) {
     const played = await play(given)
     const { broken, story } = played
-    if (output === 'story') console.log([formatCase(given), ...new Set(story), ''].join('\n'))
+    if (output === 'story') console.log([formatCase(given), ...story, ''].join('\n'))
     const shortest =
       broken && minutes ? await shrink(given, async (simpler) => (await play(simpler)).broken?.promise === broken.promise) : given
     report.add(shortest, played)

@@ -22,6 +22,8 @@ export interface Played {
 
 /** An operation goes on after this time, because the operation within it may be waiting for its end. */
 const holdMs = 20_000
+/** In a case with a seed, an inner step begins up to this much later, and so meets the later phases of the outer step. */
+const seededLagMs = 4_000
 
 /** Only one case may be under way in a process. */
 export async function play(given: Case): Promise<Played> {
@@ -48,14 +50,14 @@ export async function play(given: Case): Promise<Played> {
   }
 }
 
-async function playGroups(world: World, { groups }: Case, waits: string[]): Promise<undefined> {
+async function playGroups(world: World, { groups, seed }: Case, waits: string[]): Promise<undefined> {
   const { judge, ledger, visitors } = world
   await judgeEnding(world, () => setUp(world))
   visitors.start()
   void judge.watch()
   for (const group of groups) {
     ledger.hasOverlap ||= group.length > 1
-    await judgeEnding(world, () => playWithin(world, group))
+    await judgeEnding(world, () => playWithin(world, group, seed === undefined ? 0 : seededLagMs))
     const wait = await judgeSettling(world)
     world.tell(wait === undefined ? 'REST' : `WAITS ${wait}`)
     if (wait === undefined) ledger.rests()
@@ -67,12 +69,12 @@ async function playGroups(world: World, { groups }: Case, waits: string[]): Prom
 }
 
 /** Plays each step during the step before it. Visitors come during the last step. */
-async function playWithin(world: World, [name, ...inner]: readonly StepName[]): Promise<void> {
+async function playWithin(world: World, [name, ...inner]: readonly StepName[], lagMsMax: number): Promise<void> {
   if (name === undefined) return await world.visitors.sendGroup()
   world.tell(`STEP ${name}`)
   let played = Promise.resolve()
   await steps[name].play(world, () => {
-    played = playWithin(world, inner)
+    played = world.sleep(lagMsMax * world.time.random() ** 2).then(() => playWithin(world, inner, lagMsMax))
     return Promise.race([played, world.sleep(holdMs)])
   })
   await played

@@ -26,6 +26,7 @@ export class Judges implements Witness {
   /** The exceptions and known failures that the case has met. */
   readonly met = new Set<Rule>()
   readonly #world: World
+  #isBroken = false
 
   constructor(world: World) {
     this.#world = world
@@ -38,9 +39,11 @@ export class Judges implements Witness {
   }
 
   finds(finding: Finding): void {
+    if (this.#isBroken) return
     const rule = [...exceptions, ...knownFailures].find((each) => each.covers(finding, this.#world))
     if (rule !== undefined && this.met.has(rule)) return
     this.#world.tell(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${finding.promise}: ${finding.text}`)
+    this.#isBroken = rule === undefined
     if (rule === undefined) this.broken.resolve(finding)
     else this.met.add(rule)
   }

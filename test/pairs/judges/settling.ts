@@ -10,9 +10,7 @@ const operationsMs = 300_000
 
 /** Runs operations, which must end. */
 export async function judgeEnding(world: World, work: () => Promise<void>): Promise<void> {
-  const cancel = world.time.clock.after(operationsMs, () =>
-    world.judge.finds({ promise: 'settling', text: 'a command never ends' }),
-  )
+  const cancel = world.time.clock.after(operationsMs, () => void reportHang(world))
   await work()
   cancel()
 }
@@ -32,8 +30,16 @@ export async function judgeSettling(world: World): Promise<string | undefined> {
   }
 }
 
-function unrestOf(world: World, { rollout, desired, running, ready = running, spec }: Service): string | undefined {
+async function reportHang(world: World): Promise<void> {
+  const unrest = unrestOf(world, await world.operator.read()) ?? 'the service is at rest'
+  for (const { name, specVersion, desired, observed, why } of (await world.cluster.tasks.list()).items)
+    world.tell(`  ${name}, version ${specVersion}: ${observed}, desired ${desired}: ${why}`)
+  world.judge.finds({ promise: 'settling', text: `a command never ends, and ${unrest}` })
+}
+
+function unrestOf(world: World, { rollout, rebalance, desired, running, ready = running, spec }: Service): string | undefined {
   if (rollout !== undefined && rollout.endedAt === undefined) return `the rollout stays ${rollout.phase} (${rollout.reason})`
+  if (rebalance?.state === 'moving') return 'the rebalance goes on'
   const all = world.running()
   const fit = all.filter(({ state, program }) => state === 'healthy' && program.version === tagOf(spec.task.image))
   if ([all.length, fit.length, ready].some((count) => count !== desired))
