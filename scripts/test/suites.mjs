@@ -80,6 +80,7 @@ const simulations = [
   'overlay/swim/swim-runner',
   'overlay/swim/sync-budget',
   'overlay/swim/targets',
+  'pairs/judges',
   'pairs/played',
   'peer/discovery/network-gossip',
   'peer/keys/certificate-renewal',

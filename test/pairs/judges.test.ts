@@ -1,0 +1,49 @@
+/** Damages skein on purpose, for the judgements that no case in `once-failed.cases` has called for. */
+import t, { type Test } from 'tap'
+import { SkeinError } from '../../lib/base/errors.js'
+import { Catalog } from '../../lib/discovery/index.js'
+import { ControlServer } from '../../lib/manager/index.js'
+import { Autoscaler } from '../../lib/manager/keepers/autoscaler.js'
+import { type Case, parseCases } from './case.js'
+import { play } from './play.js'
+
+async function brokenBy(text: string): Promise<string | undefined> {
+  return (await play(parseCases(text)[0] as Case)).broken?.promise
+}
+
+function replace<Owner, Key extends keyof Owner>(t: Test, owner: Owner, key: Key, method: Owner[Key]): void {
+  const original = owner[key]
+  owner[key] = method
+  t.teardown(() => {
+    owner[key] = original
+  })
+}
+
+function refuseAfterwards(t: Test, verb: string): void {
+  const { carryOut } = ControlServer.prototype
+  replace(t, ControlServer.prototype, 'carryOut', async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
+    const answer = await carryOut.apply(this, call)
+    if (call[0] === verb) throw new SkeinError('ERR_SKEIN_PRECONDITION', 'not now', { what: verb })
+    return answer
+  } as typeof carryOut)
+}
+
+t.test("a balancer that does not know a canary's percent breaks the promise of shares", async (t) => {
+  replace(t, Catalog.prototype, 'service', () => undefined)
+  t.equal(await brokenBy('stop-first: canary-abort + neighbour'), 'share')
+})
+
+t.test('an autoscaler that does nothing breaks the promise of what is due', async (t) => {
+  replace(t, Autoscaler.prototype, 'start', () => undefined)
+  t.equal(await brokenBy('start-first: shrink'), 'due')
+})
+
+t.test("a refusal of a team's work breaks the promise of namespaces", async (t) => {
+  refuseAfterwards(t, 'namespaces.create')
+  t.equal(await brokenBy('named-volume: neighbour'), 'namespaces')
+})
+
+t.test('a refusal after the write breaks the promise of settings', async (t) => {
+  refuseAfterwards(t, 'services.scale')
+  t.equal(await brokenBy('named-volume: scale-up'), 'settings')
+})
