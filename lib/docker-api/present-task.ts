@@ -26,6 +26,8 @@ export function dockerTaskName(task: Task, shown: ShownService | undefined): str
  */
 export function presentTask(task: Task, shown: ShownService | undefined, address?: string) {
   const { service } = shown ?? {}
+  // Docker's clients take a running task for a success.
+  const state = task.observed === 'running' && task.current && service?.portCheck ? 'starting' : task.observed
   const hostPorts = task.observed === 'running' ? (service?.ports ?? []).filter(({ mode }) => mode === 'host') : []
   return {
     ...metaOf(task),
@@ -37,8 +39,8 @@ export function presentTask(task: Task, shown: ShownService | undefined, address
     NodeID: task.node,
     Status: {
       Timestamp: task.updatedAt.toISOString(),
-      State: task.observed,
-      Message: messages[task.observed] ?? (task.why || task.observed),
+      State: state,
+      Message: messages[state] ?? (task.why || task.observed),
       Err: errorOf(task),
       ContainerStatus: containerStatusOf(task),
       PortStatus: hostPorts.length === 0 ? {} : { Ports: hostPorts.map(showPort) },
