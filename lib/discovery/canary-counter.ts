@@ -1,8 +1,9 @@
-import type { CanaryReport } from '../model/canary.js'
+import type { CanaryReport, RequestCount } from '../model/canary.js'
 import type { Catalog } from './catalog.js'
 import { type Outcome, verdictOf } from './request-outcome.js'
 
-type Counts = Pick<CanaryReport, 'period'> & Record<'canary' | 'old', { requests: number; errors: number }>
+type Count = { -readonly [Key in keyof RequestCount]: RequestCount[Key] }
+type Counts = Pick<CanaryReport, 'period'> & Record<'canary' | 'old', Count>
 
 /** Counts one proxy's requests by version, for the services that have a canary. The counts only grow, so any leader can ask for them. */
 export class CanaryCounter {
@@ -21,20 +22,22 @@ export class CanaryCounter {
     })
   }
 
+  /** Counts a request to a canary as unanswered, until the returned function is called once. */
+  sent(task: string): (() => void) | undefined {
+    const count = this.#catalog.task(task)?.canary === 'current' ? this.#countOf(task) : undefined
+    if (count === undefined) return undefined
+    const change = (by: 1 | -1): void => {
+      count.unanswered = (count.unanswered ?? 0) + by
+    }
+    change(1)
+    return () => change(-1)
+  }
+
   /** Counts a request that has ended. @param task The task that was chosen for it. */
   answered(task: string, outcome: Outcome): void {
     const verdict = verdictOf(outcome)
-    if (verdict === 'abandoned') return
-    const entry = this.#catalog.task(task)
-    const period = entry && this.#catalog.service(entry.service)?.canary?.period
-    if (entry === undefined || period === undefined || entry.canary === 'abandoned') return
-    const counts = this.#counts.get(entry.service) ?? {
-      period,
-      canary: { requests: 0, errors: 0 },
-      old: { requests: 0, errors: 0 },
-    }
-    this.#counts.set(entry.service, counts)
-    const count = counts[entry.canary === undefined ? 'old' : 'canary']
+    const count = verdict === 'abandoned' ? undefined : this.#countOf(task)
+    if (count === undefined) return
     count.requests++
     if (verdict === 'failed') count.errors++
   }
@@ -49,5 +52,18 @@ export class CanaryCounter {
 
   reports(): readonly CanaryReport[] {
     return [...this.#counts].map(([service, counts]) => ({ service, counter: this.#id, ...structuredClone(counts) }))
+  }
+
+  #countOf(task: string): Count | undefined {
+    const entry = this.#catalog.task(task)
+    const period = entry && this.#catalog.service(entry.service)?.canary?.period
+    if (entry === undefined || period === undefined || entry.canary === 'abandoned') return undefined
+    const counts = this.#counts.get(entry.service) ?? {
+      period,
+      canary: { requests: 0, errors: 0 },
+      old: { requests: 0, errors: 0 },
+    }
+    this.#counts.set(entry.service, counts)
+    return counts[entry.canary === undefined ? 'old' : 'canary']
   }
 }

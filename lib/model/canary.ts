@@ -63,6 +63,8 @@ export interface RequestCount {
   readonly requests: number
   /** Requests that ended with a 5xx answer. */
   readonly errors: number
+  /** Requests that a canary has got, and has not begun to answer. Absent if there are none. */
+  readonly unanswered?: number | undefined
 }
 
 export interface VersionCounts {

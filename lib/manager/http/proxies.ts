@@ -12,7 +12,7 @@ export type NodeAnswer = ProxyAnswer & { readonly node: Node }
 const answerMs = 4_000
 const words = v.pipe(v.string(), v.maxLength(4_096))
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
-const requestCount = v.object({ requests: count, errors: count })
+const requestCount = v.object({ requests: count, errors: count, unanswered: v.optional(count) })
 const canaryReport = v.object({ service: words, period: words, counter: words, canary: requestCount, old: requestCount })
 const answerSchema = v.object({
   canaries: v.optional(v.array(canaryReport)),

@@ -114,9 +114,11 @@ function isDecisive(service: Service, traffic: Traffic | undefined): boolean {
 
 function sumOf(reports: Iterable<CanaryReport>, version: 'canary' | 'old'): RequestCount {
   const sum = { requests: 0, errors: 0 }
+  let unanswered = 0
   for (const report of reports) {
     sum.requests += report[version].requests
     sum.errors += report[version].errors
+    unanswered += report[version].unanswered ?? 0
   }
-  return sum
+  return { ...sum, ...(unanswered > 0 && { unanswered }) }
 }

@@ -83,6 +83,15 @@ t.test('one error of the old version excuses no canary', async (t) => {
   t.ok(trafficFault({ canary: { requests: 100, errors: 90 }, old: { requests: 1, errors: 1 } }, 0.05))
 })
 
+t.test('requests that hang hold a promotion back until they are answered', async (t) => {
+  const world = worldWith({ promote: 10_000 }).deploy('v2').run(8_000)
+  const counter = new CanaryCounter(catalogOf(world), 'proxy')
+  const ends = world.running(world.id).map((task) => counter.sent(taskId(task)))
+  t.equal(trafficDoubt(counter.reports()[0]!, 0.05), 'the canary has not answered 1 of 1 requests')
+  for (const end of ends) end?.()
+  t.equal(trafficDoubt(counter.reports()[0]!, 0.05), undefined)
+})
+
 t.test('few canaries at their limit fail by chance, although each of their first 49 requests is judged', async (t) => {
   const random = seededRandom(7)
   const fails = (): boolean => {

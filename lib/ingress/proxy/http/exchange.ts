@@ -71,6 +71,8 @@ export class Exchange implements Receiver {
   readonly #copy: BodyCopy | undefined
   /** The task of each refusal. */
   readonly #refusedBy: string[] = []
+  /** Set while a canary has not answered. */
+  #uncount: (() => void) | undefined
   #hasSent = false
   #interimBytes = 0
   #isReused = false
@@ -111,7 +113,7 @@ export class Exchange implements Receiver {
 
   onHead(status: number, message: string | undefined, headers: readonly string[]): void {
     const visit = this.#visit
-    clearTimeout(this.#responseTimer)
+    this.#endWait()
     this.#copy?.drop()
     if (this.#isOver) return
     // The proxy offered no other transfer coding. Without its header, the client would take the coded bytes for the content.
@@ -148,7 +150,7 @@ export class Exchange implements Receiver {
     const visit = this.#visit
     const { head, carrier } = visit.downstream
     const { stream } = this.#connected as Connected
-    clearTimeout(this.#responseTimer)
+    this.#endWait()
     if (!wantsUpgrade(head)) {
       this.#fail(502, 'the task switched protocols without being asked')
       return
@@ -273,9 +275,17 @@ export class Exchange implements Receiver {
     this.#awaitResponse()
   }
 
+  #endWait(): void {
+    clearTimeout(this.#responseTimer)
+    this.#uncount?.()
+    this.#uncount = undefined
+  }
+
   #awaitResponse(): void {
     const { responseMs, isAnswered } = this.#visit
-    if (!responseMs || isAnswered || this.#isOver) return
+    if (isAnswered || this.#isOver) return
+    this.#uncount ??= this.#world.dialer.canaries.sent(this.#connected?.task ?? '')
+    if (!responseMs) return
     this.#responseTimer ??= setTimeout(() => this.#fail(504, `the task sent no response within ${responseMs} ms`), responseMs)
   }
 
@@ -318,7 +328,7 @@ export class Exchange implements Receiver {
   #end(): void {
     this.#copy?.drop()
     clearTimeout(this.#continueTimer)
-    clearTimeout(this.#responseTimer)
+    this.#endWait()
     this.#isOver = true
     // Node frees a reusable connection a few ticks after the end of the response.
     if (this.#connected !== undefined) setImmediate(() => this.#connected?.stream.destroy())
