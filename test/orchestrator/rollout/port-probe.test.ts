@@ -1,6 +1,6 @@
 import t from 'tap'
 import { presentService } from '../../../lib/manager/control/present.js'
-import { World } from './world.js'
+import { restoreOps, stopOps, World } from './world.js'
 
 const routes = [{ host: 'web.test' }]
 const worldWith = (shape = {}, options = {}) => new World({ replicas: 3, routes, ...shape }, { level: 6, ...options })
@@ -88,4 +88,20 @@ t.test('an automatic rollback leaves out an added host port for which no node ha
   const world = worldWith({ ports: ports.slice(0, 1) }, { nodes: 2 })
   world.deploy('v1', { ports }).run(1_000).deploy('v2', { ports }).run()
   t.same([world.rollout.phase, world.serving], ['rolled-back', ['v1', 'v1', 'v1']])
+})
+
+t.test('the good version serves again after a restart or a restore during a trial', async (t) => {
+  for (const event of ['restart', 'restore']) {
+    const world = worldWith({}, { nodes: 1 }).deploy('deaf').run(10_000)
+    const {
+      tables,
+      id,
+      nodeIds: [node = ''],
+    } = world
+    world.apply(...(event === 'restart' ? stopOps(tables, node) : restoreOps(tables, id)))
+    if (event === 'restore') tables.write({ kind: 'cluster', key: '', record: { ...tables.cluster!, createdAtMs: world.nowMs } })
+    world.run(1_000).nodeState(node, 'ready')
+    t.same(world.run(2_000).serving.toSorted(), ['deaf', 'v1', 'v1', 'v1'], event)
+    t.equal(world.run().rollout.phase, 'rolled-back')
+  }
 })
