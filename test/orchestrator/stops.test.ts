@@ -2,7 +2,7 @@ import t from 'tap'
 import { hasLostItsSlot } from '../../lib/manager/keepers/volume-keeper.js'
 import { unreadyWords } from '../../lib/model/health.js'
 import type { Task } from '../../lib/model/task.js'
-import { countOp, decideCount, requestedRollback, scalableOf, waitsFor } from '../../lib/orchestrator/index.js'
+import { countOp, decideCount, promotionOps, requestedRollback, scalableOf, waitsFor } from '../../lib/orchestrator/index.js'
 import { judgeStops } from '../../lib/orchestrator/stops/judge.js'
 import { Standings } from '../../lib/orchestrator/stops/standing.js'
 import { decide } from '../../lib/store/nouns/service/decide.js'
@@ -170,4 +170,13 @@ t.test("a visitor starts the good version beside a sleeping stop-first service's
     decideCount(scalableOf(world.tables, world.web, world.nowMs, undefined)!, { requestsPerSecond }, undefined, 0).replicas
   t.same([countAt(0), countAt(0.1)], [1, 2])
   t.same([scaled(world, 2).serving, world.run().rollout.phase], [['v1'], 'rolled-back'])
+})
+
+t.test('a scale to one during a stop-first canary leaves the old version serving until the promotion', async (t) => {
+  const world = worldWith({ update: { ...update, canary: { percent: 5 } } })
+    .deploy('v2')
+    .run()
+  t.same(world.deploy('v2', { replicas: 1 }).run().serving, ['v1'])
+  world.apply(...promotionOps(world.web))
+  t.same(world.run().serving, ['v2'])
 })

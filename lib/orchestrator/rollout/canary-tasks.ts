@@ -49,7 +49,7 @@ export function* canariesOf(
     const task = place.slot.tasks.find(isServing)
     return isBeside ? 0 : task === undefined ? Number.MAX_SAFE_INTEGER : course.standings.worthOf(task)
   }
-  const chosen = places.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(course, canary, places.length))
+  const chosen = places.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(course, canary, places))
   const slots = chosen.map((place) => ({ place, task: canaryIn(place) }))
   if (!isBeside) {
     const numbers = new Set(chosen.map(({ slot }) => slot.number))
@@ -75,9 +75,10 @@ export function* canariesOf(
 }
 
 /** Canaries that replace old tasks leave one of them, unless a lone canary may take the requests. */
-function countOf(course: Course, canary: OpenCanary, total: number): number {
-  return canaryCountOf(
-    canary,
-    hasCanariesBeside(course) || (total === 1 && canary.percent !== 0) ? total : Math.max(0, total - 1),
-  )
+function countOf(course: Course, canary: OpenCanary, places: readonly Place[]): number {
+  if (hasCanariesBeside(course)) return canaryCountOf(canary, places.length)
+  if (places.length !== 1) return canaryCountOf(canary, Math.max(0, places.length - 1))
+  // If a scale has taken the canary away, the last old task serves until the promotion.
+  const isTried = canary.stage === 'starting' || places[0]?.slot.tasks.some((task) => task.specVersion >= canary.fromVersion)
+  return Number(isTried === true && canary.percent !== 0)
 }
