@@ -129,6 +129,8 @@ export interface KeptVersion {
   readonly restartedVersion: number
   /** The version was replaced at level 6 or above, so the service's `lasting` has every such change since. */
   readonly isTracked?: true
+  /** The service's ports had been probed by then, so a good verdict means that the version listens. */
+  readonly isProbed?: true
 }
 
 /** The last change of one setting apart from a version. A rollback to an earlier version keeps it. */

@@ -112,11 +112,11 @@ export class Tally implements Counts {
   }
 
   #addServing(serving: Serving): void {
-    const { view, freshness } = this.#course
+    const { view, freshness, port } = this.#course
     const { place, task } = serving
     const isCurrent = freshness.isCurrent(task)
-    // A task from before the rollout has been ready, and no step of the rollout depends on it.
-    const isExcused = isUnready(task) && task.specVersion < (this.#rollout?.specVersion ?? 0)
+    // A task from before the rollout has been ready, and no step of the rollout depends on it, unless it has to be probed.
+    const isExcused = port === undefined && isUnready(task) && task.specVersion < (this.#rollout?.specVersion ?? 0)
     if (isCurrent && isFailing(task) && !isExcused && !mustLeave(view, task)) {
       // The task either recovers or is ended by its node. Until then the slot has proved nothing.
       this.#addDown(place, task)

@@ -84,9 +84,10 @@ export class Standings {
     const { rollout, kept } = service
     if (rollout === undefined || hasEnded(rollout) || wasGood(kept, specVersion)) return standing.good
     if (!isSameProgram(view, service, spec, specVersion)) return standing.doubtful
+    if (portWaitOf(view, service) !== undefined) return standing.doubtful
     if (restoresGood(service)) return standing.good
     const hasFailed = rollout.phase === 'paused' && !rollout.isPausedByRequest
-    return hasFailed || portWaitOf(view, service) !== undefined ? standing.doubtful : 'new'
+    return hasFailed ? standing.doubtful : 'new'
   }
 }
 

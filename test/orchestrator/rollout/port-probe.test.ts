@@ -1,5 +1,8 @@
 import t from 'tap'
 import { presentService } from '../../../lib/manager/control/present.js'
+import { unreadyWords } from '../../../lib/model/health.js'
+import { requestedRollback } from '../../../lib/orchestrator/index.js'
+import { decide } from '../../../lib/store/nouns/service/decide.js'
 import { restoreOps, stopOps, World } from './world.js'
 
 const routes = [{ host: 'web.test' }]
@@ -103,5 +106,23 @@ t.test('the good version serves again after a restart or a restore during a tria
     world.run(1_000).nodeState(node, 'ready')
     t.same(world.run(2_000).serving.toSorted(), ['deaf', 'v1', 'v1', 'v1'], event)
     t.equal(world.run().rollout.phase, 'rolled-back')
+  }
+})
+
+t.test('a requested rollback keeps the serving task until the good version listens again', async (t) => {
+  const world = worldWith({ replicas: 1 }, { first: 'late' }).run().deploy('v2').run()
+  world.apply(...decide(world.tables, [requestedRollback(world.tables, world.web, undefined)]))
+  t.same(world.run(25_000).serving, ['v2', 'late'])
+  t.same([world.run().serving, world.rollout.phase], [['late'], 'rolled-back'])
+})
+
+t.test('a version that keeps unready tasks ends, although none can be probed', async (t) => {
+  for (const [change, phase] of [
+    [{ restart: { delayMs: 1 } }, 'completed'],
+    [{ placement: { maxPerNode: 5 } }, 'rolled-back'],
+  ] as const) {
+    const world = worldWith()
+    for (const task of world.running(world.id)) world.observe(task, 'running', `${unreadyWords}no database`)
+    t.equal(world.deploy('v1', change).run().rollout.phase, phase)
   }
 })

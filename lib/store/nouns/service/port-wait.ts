@@ -1,10 +1,12 @@
 /** A version behind a route is good only once its port has accepted a connection. Pure. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { routedIndexesOf } from '../../../model/handover.js'
 import { levelOf } from '../../../model/level.js'
 import type { TaskPort } from '../../../model/port.js'
 import { isProven, type PortCheck, restoresGood } from '../../../model/rollout.js'
-import type { Service } from '../../../model/service.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/service.js'
+import { haveSameProgram } from '../../../model/spec-change.js'
 import type { View } from '../../view.js'
 
 export interface PortWait extends Partial<Pick<PortCheck, 'task' | 'why'>> {
@@ -14,7 +16,7 @@ export interface PortWait extends Partial<Pick<PortCheck, 'task' | 'why'>> {
 /** Undefined if the current version needs no further evidence from its ports. */
 export function portWaitOf(view: View, service: Service): PortWait | undefined {
   const { rollout, portCheck } = service
-  if (levelOf(view.cluster) < 6 || isProven(service) || restoresGood(service)) return undefined
+  if (levelOf(view.cluster) < 6 || isProven(service)) return undefined
   if (service.spec.update?.skipPortCheck || routedPortsOf(view, service).length === 0) return undefined
   if (portCheck === undefined || portCheck.specVersion < (rollout?.specVersion ?? 1)) return { hasFailed: false }
   const { state, task, why, atMs } = portCheck
@@ -23,9 +25,28 @@ export function portWaitOf(view: View, service: Service): PortWait | undefined {
   return atMs < (rollout?.phaseAtMs ?? 0) ? { hasFailed: false } : { hasFailed: state === 'failed', task, why }
 }
 
+/** The ports that must accept. */
+export function routedPortsOf(view: View, service: Service): readonly TaskPort[] {
+  const { id, specVersion, rollout, kept } = service
+  const ports = routedIn(view.spec(id, specVersion))
+  if (!restoresGood(service)) return ports.length === 0 || keepsGoodTasks(view, service) ? [] : ports
+  // A rescue waits for nothing. A requested rollback keeps the serving tasks until the good version listens again where it did.
+  const { to = 0, failure } = rollout?.rollback ?? {}
+  const isAwaited = failure === undefined && kept?.some((each) => each.specVersion === to && each.isProbed)
+  const before = isAwaited ? routedIn(view.spec(id, to)) : []
+  return ports.filter((port) => before.some(({ name, target }) => name === port.name && target === port.target))
+}
+
+/** True if the version differs from the good one before it only in its restart policy or the like, so that the same tasks go on. */
+function keepsGoodTasks(view: View, { id, specVersion, kept, restartedVersion = 0 }: Service): boolean {
+  const last = kept?.at(-1)
+  const [was, now] = [view.spec(id, last?.specVersion ?? 0), view.spec(id, specVersion)]
+  if (last?.verdict !== 'good' || restartedVersion > last.specVersion || was === undefined || now === undefined) return false
+  return haveSameProgram(was, now) && isDeepStrictEqual([was.placement, routedIn(was)], [now.placement, routedIn(now)])
+}
+
 /** A job has none, because its exit code judges it. */
-export function routedPortsOf(view: View, { id, specVersion }: Service): readonly TaskPort[] {
-  const spec = view.spec(id, specVersion)
+function routedIn(spec: ResolvedServiceSpec | undefined): readonly TaskPort[] {
   if (spec === undefined || spec.mode.job !== undefined) return []
   return routedIndexesOf(spec).flatMap((index) => spec.task.ports?.[index] ?? [])
 }

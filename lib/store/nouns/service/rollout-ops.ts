@@ -143,7 +143,8 @@ function withNewVersion(
 ): Service {
   const { tables, atMs } = draft
   const { specVersion } = next
-  const tracked = levelOf(tables.cluster) >= 6 && ({ isTracked: true } as const)
+  const tracked =
+    levelOf(tables.cluster) >= 6 && ({ isTracked: true, ...(was.portCheck && { isProbed: true as const }) } as const)
   const replaced = tables.spec(was.id, was.specVersion)
   draft.write({ kind: 'spec', key: specKey(was.id, was.specVersion), record: replaced && { ...replaced, source: was.spec } })
   const verdict = cause?.failure === undefined ? verdictOnReplaced(tables, was, atMs) : 'failed'
