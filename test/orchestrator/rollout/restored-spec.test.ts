@@ -80,6 +80,11 @@ const cases: Readonly<Record<string, readonly [Fields, readonly Step[], Fields]>
     [{ ...v2, ...paths({ deny: ['10.2.0.0/16'] }, { allow }) }, 'abort'],
     paths({ deny: ['10.2.0.0/16'] }, { deny: ['10.2.0.0/16'], allow }),
   ],
+  'a renamed host returns with the later guard': [
+    open,
+    [{ ...v2, ...route({ host: 'b.test' }) }, route({ host: 'b.test', allow }), 'abort'],
+    two({ allow }),
+  ],
   'a failure leaves a rate limit': [open, [{ ...bad, ...limited }, 'settle'], limited],
   'a removed guard stays removed': [guarded, [v2, open, 'abort'], open],
   'a removed route stays removed': [two(), [v2, open, 'back'], open],
