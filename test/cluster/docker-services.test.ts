@@ -193,3 +193,10 @@ t.test('the tasks of a job belong to its iteration, and a forced update runs the
     await update('job', (spec) => spec.TaskTemplate.ForceUpdate++)
   }
 })
+
+t.test('a task is starting until its version has accepted a connection', async (t) => {
+  const labels = { 'skein.awaited-routes': '0' }
+  await peer.services.create({ name: 'deaf', labels, ports: [{}], task: { command: ['sleep', '600'] } })
+  await eventually('it runs', async () => (await peer.services.get('deaf')).running === 1)
+  t.match(await tasksOf({ service: ['deaf'] }), [{ Status: { State: 'starting' } }])
+})
