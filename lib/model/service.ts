@@ -283,6 +283,8 @@ export interface Service extends InNamespace {
    */
   readonly parked?: readonly ParkedSlot[]
   readonly portCheck?: PortCheck
+  /** The handles of the moved tasks that have lately accepted a connection. Needs level 6. */
+  readonly arrived?: readonly number[]
 }
 
 /** What `services.ensure` remembers. See `model/ensure`. */

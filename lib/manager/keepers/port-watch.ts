@@ -6,8 +6,10 @@ import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Node } from '../../model/node.js'
 import type { TaskPort } from '../../model/port.js'
+import type { Service } from '../../model/service.js'
 import { type Task, taskId } from '../../model/task.js'
-import { opsAfterProbe, type PortProbe, portProbeOf } from '../../orchestrator/index.js'
+import { type Arrival, arrivalOps, arrivalsOf, opsAfterProbe, type PortProbe, portProbeOf } from '../../orchestrator/index.js'
+import type { Op } from '../../store/command.js'
 import type { Store } from '../../store/index.js'
 import { portWaitOf } from '../../store/nouns/service/port-wait.js'
 import type { Proxies } from '../http/proxies.js'
@@ -22,8 +24,10 @@ interface PortWatchWorld {
 
 /** Changes within this time share one look at the tasks. A longer time delays the first probe. */
 const gatherMs = 50
+/** The pause between probes of moved tasks. A longer one slows each move of a drain. */
+const arrivalMs = 200
 
-/** Connects to the routed ports of each unproven version until they accept. A silent node delays only its own services. */
+/** Connects to the routed ports of unproven versions and moved tasks until they accept. A silent node delays only its own services. */
 export class PortWatch implements Keeper {
   readonly name = 'ports'
   readonly #world: PortWatchWorld
@@ -44,7 +48,7 @@ export class PortWatch implements Keeper {
         if (change.kind === 'cluster') this.#noticeAll()
         else if (change.kind === 'node') this.#wakeAll()
         else if (change.kind === 'service') this.#notice((change.type === 'set' ? change.object : change.was).id)
-        else if (change.kind === 'task' && change.type === 'set') this.#changed.get(change.object.service)?.resolve()
+        else if (change.kind === 'task' && change.type === 'set') this.#notice(change.object.service)
       }
     })
     this.#noticeAll()
@@ -66,30 +70,43 @@ export class PortWatch implements Keeper {
   }
 
   #notice(id: string): void {
+    const spec = this.#world.store.view().service(id)?.spec
     if (this.#changed.has(id)) this.#changed.get(id)?.resolve()
-    else void this.#follow(id)
+    else if (spec?.routes !== undefined || spec?.ports !== undefined) void this.#follow(id)
   }
 
   async #follow(id: string): Promise<void> {
     const [{ store, clock }, { signal }] = [this.#world, this.#stopping]
     for (let round = 0; !signal.aborted; round++) {
-      const service = store.view().service(id)
-      if (service === undefined || portWaitOf(store.view(), service) === undefined) break
       const changed = deferred()
       this.#changed.set(id, changed)
-      const probe = portProbeOf(store.view(), service, store.time.peek(), round)
-      await (probe === undefined ? changed.promise : this.#probe(probe))
-      await pause(clock, probe?.pauseMs ?? gatherMs, signal)
+      await pause(clock, gatherMs, signal)
+      const [view, service] = [store.view(), store.view().service(id)]
+      if (service === undefined || signal.aborted) break
+      const [isUnproven, arrivals] = [portWaitOf(view, service) !== undefined, arrivalsOf(view, service)]
+      if (!isUnproven && arrivals.length === 0) break
+      const probe = isUnproven ? portProbeOf(view, service, store.time.peek(), round) : undefined
+      await Promise.all([probe && this.#probeVersion(probe), this.#probeArrivals(service, arrivals)])
+      await (probe || arrivals.length > 0 ? pause(clock, probe?.pauseMs ?? arrivalMs, signal) : changed.promise)
     }
     this.#changed.delete(id)
   }
 
-  async #probe(probe: PortProbe): Promise<void> {
-    const [{ store, logger }, { signal }] = [this.#world, this.#stopping]
+  async #probeVersion(probe: PortProbe): Promise<void> {
     const problems = await Promise.all(probe.tasks.map((task) => this.#problemOf(task, probe.ports)))
+    await this.#write(opsAfterProbe(this.#world.store.view(), probe, problems))
+  }
+
+  async #probeArrivals(service: Service, arrivals: readonly Arrival[]): Promise<void> {
+    const problems = await Promise.all(arrivals.map(({ task, ports }) => this.#problemOf(task, ports)))
+    const accepting = arrivals.flatMap(({ task }, at) => (problems[at] === undefined ? task : []))
+    await this.#write(arrivalOps(this.#world.store.view(), service, accepting))
+  }
+
+  async #write(ops: readonly Op[]): Promise<void> {
+    const [{ store, logger }, { signal }] = [this.#world, this.#stopping]
     try {
-      const ops = signal.aborted ? [] : opsAfterProbe(store.view(), probe, problems)
-      if (ops.length > 0) await store.submit(ops, { by: 'leader', signal })
+      if (ops.length > 0 && !signal.aborted) await store.submit(ops, { by: 'leader', signal })
     } catch (error) {
       logger.debug({ error: messageOf(error) }, 'the probe of a port could not be recorded; trying again')
     }

@@ -12,6 +12,7 @@ import { homesOfTask } from '../../store/nouns/volume/queries.js'
 import { inOrderOfGoing, judgeStops } from '../stops/judge.js'
 import { isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
+import { awaitedPortsOf } from './arrivals.js'
 import { type Course, isHeld } from './course.js'
 import { retryAtMs } from './failure.js'
 import { versionForMove } from './next-version.js'
@@ -48,11 +49,13 @@ export function nextMoves(course: Course, tally: Tally, resting: Resting): Moves
 
 /** True if the successor has run for long enough to take over. */
 function isRelieved(course: Course, tally: Tally, { task, successor }: Exchange): boolean {
-  const { view, policy, port, freshness } = course
+  const { view, service, policy, port, freshness } = course
   if (!isServing(successor) || isFailing(successor)) return false
+  const isSilent = awaitedPortsOf(view, service, task, successor).length > 0
+  if (isSilent && tally.waitsUntil(successor.observedAtMs + policy.progressDeadlineMs)) return false
   if (mustLeave(view, task) && successor.specVersion === versionForMove(course, task)) return true
   if (port !== undefined && freshness.isCurrent(successor) && !freshness.isCurrent(task)) return false
-  return !tally.waitsUntil(trialFromMs(course.service, successor.observedAtMs) + overlapMs(policy, tally.total))
+  return !tally.waitsUntil(trialFromMs(service, successor.observedAtMs) + overlapMs(policy, tally.total))
 }
 
 /** Tasks that no other node can take stop at once, unless the drain holds them or the service needs them. */

@@ -29,6 +29,7 @@ import { newDeploy } from '../new-try.js'
 import { earlier } from '../plan.js'
 import { planService } from '../replicated.js'
 import { isMeantToRun, nodeIsGone } from '../task-facts.js'
+import { arrivalOps, arrivalsOf } from './arrivals.js'
 import { drainOps, refuseUpdateOverBudget } from './drain.js'
 import { promotionOps } from './rollback.js'
 import { StepLog } from './step-log.js'
@@ -186,6 +187,8 @@ class Stage {
       yield* this.#carryOut([{ op: 'tasks.observe', updates: this.#obedientReports(id) }], log)
       log.endRound()
       const service = tables.service(id) as Service
+      const moved = arrivalsOf(tables, service).map(({ task }) => task)
+      if (moved.length > 0) this.#apply(arrivalOps(tables, service, moved))
       if (service.specVersion > wasVersion && openCanaryOf(service)?.stage === 'watching') this.#apply(promotionOps(service))
       if (log.isFull || tables.service(id)?.rollout?.stuckSinceMs !== undefined) return report
       if (tables.version !== version) continue

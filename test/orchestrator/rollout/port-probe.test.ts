@@ -126,3 +126,9 @@ t.test('a version that keeps unready tasks ends, although none can be probed', a
     t.equal(world.deploy('v1', change).run().rollout.phase, phase)
   }
 })
+
+t.test('a drained task serves until its successor listens', async (t) => {
+  const world = worldWith({ replicas: 1 }, { first: 'late' }).run()
+  world.drain(world.tables.node(world.running(world.id)[0]?.node ?? '')?.name ?? '')
+  t.same([world.run(29_000).serving.length, world.run(3_000).serving.length], [2, 1])
+})

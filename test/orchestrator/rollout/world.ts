@@ -6,7 +6,7 @@ import { type Node, stoppedNodeMessage } from '../../../lib/model/node.js'
 import type { Rollout } from '../../../lib/model/rollout.js'
 import type { Service } from '../../../lib/model/service.js'
 import { isTerminal, stoppedMessage, type Task, type TaskState } from '../../../lib/model/task.js'
-import { drainOps, newDeploy, opsAfterProbe, portProbeOf } from '../../../lib/orchestrator/index.js'
+import { arrivalOps, arrivalsOf, drainOps, newDeploy, opsAfterProbe, portProbeOf } from '../../../lib/orchestrator/index.js'
 import { isMeantToRun, isServing } from '../../../lib/orchestrator/task-facts.js'
 import type { Op } from '../../../lib/store/command.js'
 import { decide } from '../../../lib/store/nouns/service/decide.js'
@@ -161,13 +161,15 @@ export class World extends BenchCluster {
   #probe(): number {
     const { tables, web, nowMs } = this
     const probe = web && portWaitOf(tables, web) && portProbeOf(tables, web, nowMs, 0)
-    if (probe === undefined) return Number.POSITIVE_INFINITY
-    const problems = probe.tasks.map(({ specVersion, observedAtMs }) => {
+    const moved = web ? arrivalsOf(tables, web).map(({ task }) => task) : []
+    if (probe === undefined && moved.length === 0) return Number.POSITIVE_INFINITY
+    const listens = ({ specVersion, observedAtMs }: Task): boolean => {
       const [kind] = tables.spec(this.id, specVersion)?.task.command ?? []
-      return kind === 'deaf' || (kind === 'late' && nowMs < observedAtMs + 30_000) ? 'nobody listens' : undefined
-    })
-    const ops = opsAfterProbe(tables, probe, problems)
-    if (ops.length === 0) return nowMs + Math.ceil(probe.pauseMs)
+      return kind !== 'deaf' && (kind !== 'late' || nowMs >= observedAtMs + 30_000)
+    }
+    const problems = probe?.tasks.map((task) => (listens(task) ? undefined : 'nobody listens')) ?? []
+    const ops = [...(probe ? opsAfterProbe(tables, probe, problems) : []), ...arrivalOps(tables, web, moved.filter(listens))]
+    if (ops.length === 0) return nowMs + Math.ceil(probe?.pauseMs ?? 200)
     this.apply(...ops)
     return nowMs
   }

@@ -46,7 +46,7 @@ function keepsGoodTasks(view: View, { id, specVersion, kept, restartedVersion = 
 }
 
 /** A job has none, because its exit code judges it. */
-function routedIn(spec: ResolvedServiceSpec | undefined): readonly TaskPort[] {
+export function routedIn(spec: ResolvedServiceSpec | undefined): readonly TaskPort[] {
   if (spec === undefined || spec.mode.job !== undefined) return []
   return routedIndexesOf(spec).flatMap((index) => spec.task.ports?.[index] ?? [])
 }

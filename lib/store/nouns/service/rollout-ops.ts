@@ -53,6 +53,10 @@ export const rolloutOps = {
       if (was?.specVersion === specVersion) draft.write({ kind: 'service', key: id, record: { ...was, portCheck } })
     },
   ),
+  'service.arrived': operation({ level: 6, fields: { id: string, tasks: array(natural) } }, (draft, { id, tasks }) => {
+    const was = draft.tables.service(id)
+    if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, arrived: tasks } })
+  }),
   /** `id` is the service's id. Skips a step of a rollout that was paused or superseded after the step was planned. */
   'rollout.step': operation({ level: 3, fields: { id: string, step: rolloutStep } }, (draft, { id, step }) => {
     const service = draft.tables.service(id)
