@@ -6,7 +6,7 @@ export const tiers = ['main', 'process', 'system']
 /** The later nine tenths of the two longest simulations' seeds. */
 export const moreSeeds = ['sim/raft-more-seeds', ...[2, 3, 4, 5].map((part) => `drill/simulated/seeds-${part}`)]
 
-const mutants = ['raft/mutants', 'sim/mutants', 'grader/mutants']
+const mutants = ['raft/mutants', 'sim/mutants', 'grader/mutants', 'pairs/mutants/']
 
 /** The suites that name their files. */
 const named = {

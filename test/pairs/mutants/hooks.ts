@@ -1,0 +1,17 @@
+/** Module hooks that apply the mutant named in this module's query. */
+import assert from 'node:assert/strict'
+import type { LoadHook } from 'node:module'
+import { type Mutant, mutants } from './table.js'
+
+const { file, returns } = mutants[new URL(import.meta.url).searchParams.get('name') ?? ''] as Mutant
+
+export const load: LoadHook = async (url, context, next) => {
+  const loaded = await next(url, context)
+  if (!url.endsWith(`/lib/${file}.js`)) return loaded
+  const [source, head] = [
+    Buffer.from(loaded.source as Uint8Array).toString(),
+    new RegExp(`^[\\w ]* ${returns[0]}\\(.*\\) \\{$`, 'm'),
+  ]
+  assert(head.test(source), `${file} has no function ${returns[0]}`)
+  return { ...loaded, source: source.replace(head, `$& return ${returns[1]};`) }
+}

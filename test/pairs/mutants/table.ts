@@ -1,0 +1,76 @@
+/** Each mutant takes one cure out of the built code, and names a pair that must then break this promise. */
+
+export interface Mutant {
+  /** Below `lib/`, without the extension. */
+  readonly file: string
+  /** The function that returns at once, and the expression that it returns. */
+  readonly returns: readonly [name: string, expression: string]
+  readonly pair: string
+  readonly promise: string
+}
+
+export const mutants: Readonly<Record<string, Mutant>> = {
+  'a scale-down ignores readiness': {
+    file: 'orchestrator/shrink',
+    returns: ['worthOfSlot', '0'],
+    pair: 'start-first: unready + shrink',
+    promise: 'serving',
+  },
+  'the autoscaler does not ask the judge': {
+    file: 'orchestrator/autoscale/scalable',
+    returns: ['needed', '0'],
+    pair: 'stop-first: deploy-never-healthy + shrink',
+    promise: 'serving',
+  },
+  'busy workers count as idle': {
+    file: 'orchestrator/stops/standing',
+    returns: ['oldestJobsOf', 'new Map()'],
+    pair: 'start-first: busy-worker + shrink',
+    promise: 'serving',
+  },
+  'a slot without a task loses its data': {
+    file: 'manager/keepers/volume-keeper',
+    returns: ['hasLostItsSlot', '[...view.tasksOfSlot(id, slot)].length === 0'],
+    pair: 'image-volume: sleep; grow',
+    promise: 'data',
+  },
+  'no slot is parked': {
+    file: 'orchestrator/autoscale/parking',
+    returns: ['parkingOps', '[]'],
+    pair: 'image-volume: sleep + neighbour',
+    promise: 'data',
+  },
+  'a visitor wakes the unproven version': {
+    file: 'orchestrator/rollout/next-version',
+    returns: ['versionForClients', 'undefined'],
+    pair: 'start-first: sleep + deploy-never-healthy',
+    promise: 'serving',
+  },
+  'a sleeping service waits for its dependencies again': {
+    file: 'orchestrator/gate',
+    returns: [
+      'gateOf',
+      'service.spec.dependsOn && !hasPassed(view, { ...service, spec: {} }, spec) ? dependencyGate(view, {}, resolveDependency(service.spec.dependsOn[0]), seen) : open',
+    ],
+    pair: 'start-first: sleep + dependency-canary',
+    promise: 'serving',
+  },
+  'a rollback restores the whole spec': {
+    file: 'orchestrator/rollout/restored-spec',
+    returns: ['changesSince', '[]'],
+    pair: 'start-first: guard; rollback',
+    promise: 'settings',
+  },
+  'few requests pass a canary': {
+    file: 'model/canary-traffic',
+    returns: ['rateOf', 'requests < 50 ? 0 : errors / requests'],
+    pair: 'start-first: deploy-faulty; guard',
+    promise: 'evidence',
+  },
+  'no port is probed': {
+    file: 'store/nouns/service/port-wait',
+    returns: ['portWaitOf', 'undefined'],
+    pair: 'start-first: deploy-deaf; guard',
+    promise: 'evidence|serving',
+  },
+}
