@@ -1,14 +1,16 @@
 /** Chooses the slots of a canary, and keeps one task of the new version in each. Pure. */
+
 import { canaryCountOf, type OpenCanary } from '../../model/canary.js'
 import { awaitedUntilMs } from '../../model/outliving.js'
 import type { Task } from '../../model/task.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks } from '../slots.js'
-import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'
+import { isMeantToRun, isOver, isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { type Course, hasCanariesBeside, isStopped } from './course.js'
 import type { Moves } from './exchange.js'
 import { retryAtMs } from './failure.js'
+import { attemptEndMs } from './next-version.js'
 import type { Tally } from './tally.js'
 
 export interface Canaries {
@@ -65,13 +67,20 @@ export function* canariesOf(
     const own = last && ({ slot: { ...place.slot, tasks }, occupancy: { state: 'filled', task: last } } as const)
     return own === undefined || !tally.waitsUntil(retryAtMs(course, own, service.specVersion))
   }
-  const empty = isStopped(course) ? [] : slots.filter(({ place, task }) => !(task && kept.has(task)) && isDue(place))
+  const mustWait = isStopped(course) || (tally.serving === 0 && places.some((place) => isWaking(course, place, tally)))
+  const empty = mustWait ? [] : slots.filter(({ place, task }) => !(task && kept.has(task)) && isDue(place))
   return {
     slots,
     begun: empty.map(({ place }) => ({ place, specVersion: service.specVersion })),
     stopped: others.filter((task) => present.has(task.slot) && isMeantToRun(task)),
     surplus: others.filter((task) => !present.has(task.slot)),
   }
+}
+
+/** True during the first start of a slot's old version. A canary that was ready sooner would get all the waiting clients. */
+function isWaking(course: Course, { slot }: Place, tally: Tally): boolean {
+  const [first, second] = slot.tasks.filter(({ desired }) => desired !== 'remove')
+  return first === undefined || (second === undefined && !isOver(first) && tally.waitsUntil(attemptEndMs(course, first)))
 }
 
 /** Canaries that replace old tasks leave one of them, unless a lone canary may take the requests. */
