@@ -1,4 +1,4 @@
-/** What the commands keep and print when they roll back. */
+/** What the commands keep and print when they roll back, or plan a drain. */
 import '../support/short-watch.js'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -57,4 +57,9 @@ t.test("a stack's failed deploy leaves a later guard, and its rollback undoes th
   t.strictSame(await allowOf('shop_web'), allow)
   t.match(await skein('stack rollback shop'), { code: 0, err: /guard allow comes off route shop.test.*shop_web: . route/s })
   t.equal(await allowOf('shop_web'), undefined)
+})
+
+t.test("a drain's plan has a line for each step", async (t) => {
+  const node = (await skein('node ls --quiet')).out.trim()
+  t.match((await skein(`node drain ${node} --plan`)).out, /^web: update\n +1\. /m)
 })

@@ -119,7 +119,7 @@ async function drain(
     const lines = plans.flatMap((each) =>
       planLines({ ...each, name: qualifiedName(each, each.name), action: 'update', changes: [] }),
     )
-    session.output.value(plans, lines.join('\n') || `${ref} runs no task`, [])
+    session.output.value(plans, lines.length > 0 ? lines : `${ref} runs no task`, [])
     return exitCodes.done
   }
   const begin = async (): Promise<Node> => {
