@@ -5,13 +5,15 @@ import { namespaceOf } from '../../model/namespace.js'
 import { ageText, isActive, sharesName, type Transfer } from '../../model/transfer.js'
 import { dataWords, shellName } from '../../model/volume.js'
 import { type BlobUse, blobUses, wordsOfUses } from '../../store/nouns/blob/queries.js'
-import { copiesOf, nodeOfSpare } from '../../store/nouns/transfer/queries.js'
+import { copiesOf, nodeOfSpare, tasksWithData } from '../../store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import { liveHolders, shelvesOf, takersOf } from '../blobs/placement.js'
 import { type Facts, type Found, joined, nodeProblemId } from './facts.js'
 
 /** The person who asked for a move or a restore has seen its failure, so it is listed only this long. */
 const failedTransferMs = 600_000
+/** A move may wait for weeks behind a manual canary. A wait for a sibling's restart is mostly over within this time. */
+const heldTransferMs = 5_000
 /** A second copy of a large image needs this long. */
 const secondCopyMs = 120_000
 
@@ -77,7 +79,12 @@ function ofTransfer({ view, nowMs }: Facts, transfer: Transfer): Found | undefin
       remedy: 'mend that, and repeat the command',
     }
   const absent = [from, to].filter(({ node }) => view.node(node)?.state === 'down')
-  if (!isActive(transfer) || absent.length === 0) return undefined
+  if (!isActive(transfer)) return undefined
+  if (absent.length === 0) {
+    const isHeld = phase === 'copying' && reason.startsWith('waits') && nowMs - phaseAtMs >= heldTransferMs
+    if (!isHeld || !tasksWithData(view, names).some(({ service }) => view.service(service)?.spec.backup)) return undefined
+    return { ...volume, title: `The ${kind} of the ${data} to ${to.nodeName} waits, and holds up its scheduled copies` }
+  }
   const causes = absent.map(({ node }) => nodeProblemId(node))
   return { ...volume, title: `The ${kind} of the ${data} to ${to.nodeName} waits`, sinceMs: undefined, causes }
 }
