@@ -36,6 +36,12 @@ export const exceptions: readonly Rule[] = [
       kind === 'left-behind' && setting.shape === 'image-volume' && ledger.vacated.has(host),
   },
   {
+    name: "an operator's scale stops a busy worker with data",
+    reason: 'The job runs again, but the data of a slot is given up for good. So a passing job does not choose the slot.',
+    covers: ({ kind }, { setting, ledger }) =>
+      kind === 'busy-worker' && setting.shape.endsWith('volume') && ledger.settings.autoscale === undefined,
+  },
+  {
     name: 'a fault interrupts',
     reason: 'The drill judges the gaps of a fault. Data, settings and evidence get no such excuse.',
     covers: (finding, { ledger }) =>

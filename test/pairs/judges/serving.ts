@@ -33,6 +33,6 @@ export class ServingJudge {
     const { items } = await operator.insist(() => cluster.tasks.list({ service: names.service }))
     const kept = items.filter(({ desired }) => desired === 'running' || desired === 'ready')
     if (!kept.some(({ slot }) => slot === stopped.slot) && idle.some(({ task }) => kept.some(({ id }) => id === task)))
-      judge.finds({ promise: 'serving', text: 'a busy worker is stopped, and an idle worker stays' })
+      judge.finds({ promise: 'serving', kind: 'busy-worker', text: 'a busy worker is stopped, and an idle worker stays' })
   }
 }
