@@ -1,5 +1,6 @@
 /** Ready checks and canaries through the command line, with real tasks behind the proxies of two nodes. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -33,6 +34,8 @@ writeFileSync(
   `const { RELEASE, PORT } = process.env
 let requests = 0
 require('http').createServer(({ url }, response) => {
+  if (url === '/hang') return
+  if (url === '/events') return response.setHeader('Content-Type', 'text/event-stream').flushHeaders()
   if (url === '/ready') response.statusCode = require('fs').existsSync(__dirname + '/outage') ? 503 : 200
   else if (RELEASE === 'faulty' && ++requests % 3 === 0) response.statusCode = 500
   response.end(RELEASE)
@@ -152,4 +155,21 @@ t.test('a timed canary without requests is promoted, and says so', slow, async (
     code: 0,
     text: /too few requests/,
   })
+})
+
+t.test('an open event stream counts as served, and a request that hangs as unanswered', slow, async (t) => {
+  t.has(await skein('service update shop_web --env-add RELEASE=v5 --canary-percent 100 --canary-promote manual'), { code: 4 })
+  const counted = async () => (await a.services.get('shop_web')).rollout?.canary?.counts?.canary
+  await eventually('the canary answers', async () => (await answers(1)).v5)
+  const open = ['/events', '/hang'].map((path) =>
+    request({ host: doors[0], port: shared.httpPort, path, headers: { host: 'web.test' } }, (response) => response.resume())
+      .on('error', () => {})
+      .end(),
+  )
+  await eventually('both are counted', async () => {
+    const { requests = 0, errors = 0, unanswered } = (await counted()) ?? {}
+    return requests - errors === 2 && unanswered === 1
+  })
+  for (const each of open) each.destroy()
+  await eventually('none is open', async () => (await counted())?.unanswered === undefined)
 })

@@ -122,6 +122,7 @@ export class Exchange implements Receiver {
       return
     }
     if (visit.isGrpc || isEventStream(headers)) this.#markAsStream()
+    if (this.#passage.stream !== undefined && !visit.isGrpc) this.#countEarly(status)
     try {
       visit.begin({ status, headers: endToEndHeaders(headers), task: visit.task }, message)
     } catch (error) {
@@ -161,6 +162,7 @@ export class Exchange implements Receiver {
     visit.downstream.limitSilence(0)
     carrier.write(headText(101, message, headers), 'latin1')
     carrier.write(rest)
+    this.#countEarly(101)
     this.#connected = undefined
     this.#markAsStream()
     splice(carrier, stream)
@@ -273,6 +275,12 @@ export class Exchange implements Receiver {
       this.#fail(502, messageOf(error)) // HTTP/2 allows trailers that Node refuses to write
     }
     this.#awaitResponse()
+  }
+
+  /** A stream may outlast the canary, whose verdict would then rest on its few other requests. */
+  #countEarly(status: number): void {
+    this.#visit.isCounted = true
+    this.#world.dialer.canaries.answered(this.#connected?.task ?? '', { status })
   }
 
   #endWait(): void {

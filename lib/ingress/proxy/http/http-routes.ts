@@ -188,7 +188,7 @@ export class HttpRoutes implements ProxyPart {
     traffic.ended(visit.service, visit)
     if (visit.task === undefined) return
     traffic.ended(visit.task, visit)
-    if (!visit.isRefused) canaries.answered(visit.task, visit)
+    if (!visit.isRefused && (!visit.isCounted || visit.isBrokenOff)) canaries.answered(visit.task, visit)
   }
 
   /** A client that named no port came through port 80, so it is sent to port 443 even if a router maps both to other ports. */

@@ -76,6 +76,8 @@ export class Visit implements Outcome {
   isDialled = false
   /** The last task that got the request has refused it unread. */
   isRefused = false
+  /** The request has opened a lasting stream, and was counted for a canary then. */
+  isCounted = false
   isAnswered = false
   /** The task has failed after the head of its response. */
   isBrokenOff = false
