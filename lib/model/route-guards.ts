@@ -47,10 +47,11 @@ export function keepingGuards(present: readonly Route[] | undefined, restored: S
       ...Object.fromEntries(added.map((guard) => [guard, before[guard]])),
     })
   }
-  // A version has renamed the host of a service that is guarded throughout. The old name must not be a way around the guards.
+  // A version has renamed a route of a service that is guarded throughout. The old name must not be a way around the guards.
   for (const key of newOpenRoutes(present, [...routes.values()])) {
     const route = routes.get(key) as Route
-    const renamed = present?.find((each) => !original.has(routeKey(each)) && (each.path ?? '/') === (route.path ?? '/'))
+    const added = present?.filter((each) => !original.has(routeKey(each))) ?? []
+    const renamed = added.find(({ path = '/' }) => path === (route.path ?? '/')) ?? added[0]
     if (renamed) routes.set(key, { ...route, ...Object.fromEntries(guardsOf(renamed).map((guard) => [guard, renamed[guard]])) })
   }
   return routes.size === 0 ? restored : { ...restored, routes: [...routes.values()] }

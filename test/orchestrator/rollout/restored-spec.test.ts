@@ -85,6 +85,11 @@ const cases: Readonly<Record<string, readonly [Fields, readonly Step[], Fields]>
     [{ ...v2, ...route({ host: 'b.test' }) }, route({ host: 'b.test', allow }), 'abort'],
     two({ allow }),
   ],
+  'every path of a renamed host gets the guard': [
+    paths({}, {}),
+    [{ ...v2, ...route({ host: 'b.test', allow }) }, 'abort'],
+    paths({ allow }, { allow }),
+  ],
   'a failure leaves a rate limit': [open, [{ ...bad, ...limited }, 'settle'], limited],
   'a removed guard stays removed': [guarded, [v2, open, 'abort'], open],
   'a removed route stays removed': [two(), [v2, open, 'back'], open],
