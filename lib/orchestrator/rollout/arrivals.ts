@@ -3,6 +3,7 @@
 import { effectiveHealth } from '../../model/health.js'
 import { levelOf } from '../../model/level.js'
 import type { TaskPort } from '../../model/port.js'
+import { restoresGood } from '../../model/rollout.js'
 import type { Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
 import type { Op } from '../../store/command.js'
@@ -17,7 +18,7 @@ export function awaitedPortsOf(view: View, service: Service, task: Task, success
   if (levelOf(view.cluster) < 6 || service.spec.update?.skipPortCheck || service.arrived?.includes(successor.handle)) return []
   if (task.specVersion !== successor.specVersion && !isCurrent(view, task)) return []
   // A version that has never accepted has no clients to lose.
-  if (isCurrent(view, successor) && portWaitOf(view, service) !== undefined) return []
+  if (isCurrent(view, successor) && portWaitOf(view, service) !== undefined && !restoresGood(service)) return []
   const spec = view.spec(service.id, successor.specVersion)
   return spec?.task.ready || effectiveHealth(spec?.task.health, undefined) ? [] : routedIn(spec)
 }

@@ -132,3 +132,12 @@ t.test('a drained task serves until its successor listens', async (t) => {
   world.drain(world.tables.node(world.running(world.id)[0]?.node ?? '')?.name ?? '')
   t.same([world.run(29_000).serving.length, world.run(3_000).serving.length], [2, 1])
 })
+
+t.test('a rollback from a canary waits for no port', async (t) => {
+  const world = worldWith({ update: { canary: {} } })
+    .deploy('v2')
+    .run()
+  for (const task of world.running(world.id)) world.observe(task, 'running', `${unreadyWords}no database`)
+  world.apply(...decide(world.tables, [requestedRollback(world.tables, world.web, undefined)]))
+  t.equal(world.run().rollout.phase, 'rolled-back')
+})

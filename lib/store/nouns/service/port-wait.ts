@@ -30,9 +30,9 @@ export function routedPortsOf(view: View, service: Service): readonly TaskPort[]
   const { id, specVersion, rollout, kept } = service
   const ports = routedIn(view.spec(id, specVersion))
   if (!restoresGood(service)) return ports.length === 0 || keepsGoodTasks(view, service) ? [] : ports
-  // A rescue waits for nothing. A requested rollback keeps the serving tasks until the good version listens again where it did.
-  const { to = 0, failure } = rollout?.rollback ?? {}
-  const isAwaited = failure === undefined && kept?.some((each) => each.specVersion === to && each.isProbed)
+  // A rescue waits for nothing. The tasks of another good version serve on until this one listens again where it did.
+  const to = rollout?.rollback?.to ?? 0
+  const isAwaited = kept?.at(-1)?.verdict === 'good' && kept.some((each) => each.specVersion === to && each.isProbed)
   const before = isAwaited ? routedIn(view.spec(id, to)) : []
   return ports.filter((port) => before.some(({ name, target }) => name === port.name && target === port.target))
 }
