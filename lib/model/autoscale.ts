@@ -74,6 +74,8 @@ export interface ParkedSlot {
   readonly slot: number
   /** Where the slot last ran. A name outlives a restore of the cluster, and an id does not. */
   readonly nodeName: string
+  /** The version that last ran on the slot's data. */
+  readonly specVersion: number
 }
 
 interface Bounded {

@@ -36,6 +36,9 @@ export function* keptOf(course: Course, taken: readonly Place[]): Generator<Plan
   if (replicas === 0) return { places: [], undecidedUntilMs: undefined }
   const { ranked, placedCount } = yield* inOrderOfKeeping(course, taken)
   const kept = ranked.slice(0, replicas)
+  // Without its slot, a stop-first trial would begin again in the place of a good task, and on that task's data.
+  const trial = replicas > Math.max(1, course.policy.minRunning) ? ranked.find((place) => holdsTrial(course, place)) : undefined
+  if (trial !== undefined && !kept.includes(trial)) kept[replicas - 1] = trial
   // A slot that would go could take the place of a kept slot that turns out to fail.
   if (placedCount > replicas) {
     const provenAtMs = kept.reduce((latest, place) => Math.max(latest, provenAt(place, nowMs)), nowMs)
@@ -87,6 +90,13 @@ function* inOrderOfKeeping(
 function worthOfSlot(worthOf: (task: Task) => number, place: Place, nowMs: number): number {
   const best = place.slot.tasks.reduce((most, task) => Math.max(most, worthOf(task)), 0)
   return 3 * best + (isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
+}
+
+function holdsTrial({ service: { rollout }, policy, standings }: Course, { occupancy, slot }: Place): boolean {
+  if (rollout?.phase !== 'updating' || policy.order !== 'stop-first' || occupancy.state !== 'filled') return false
+  const { task } = occupancy
+  const hasReplaced = task.specVersion >= rollout.specVersion && task.node !== undefined && slot.tasks.length > 1
+  return hasReplaced && standings.of(task) < standing.good
 }
 
 function onNode({ occupancy }: Place): string | undefined {

@@ -1,6 +1,6 @@
 /** Returns tasks to the nodes that have their slot's image volume, or their service's followers, if those nodes have room. Pure. */
 
-import { noResources } from '../model/resources.js'
+import { fits, noResources } from '../model/resources.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import { isTerminal, type Task } from '../model/task.js'
 import { lastRunOf } from '../store/nouns/volume/queries.js'
@@ -33,6 +33,7 @@ export function volumeGiverOf(view: View, task: Task): Task | undefined {
 export function awaitsNode(view: View, task: Task, id: string): boolean {
   const [node, service, spec] = [view.node(id), view.service(task.service), view.spec(task.service, task.specVersion)]
   if (node?.availability !== 'active' || node.state === 'down' || service === undefined || spec === undefined) return false
+  if (!fits(spec.task.reserve, node.description?.resources ?? noResources)) return false
   const fitsThere = (each: ResolvedServiceSpec): boolean =>
     hasRoomInPlaceOf(view, service, each, { ...task, node: id, observed: 'shutdown' }, () => true)
   return node.state !== 'ready' || (!fitsThere(spec) && fitsThere({ ...spec, task: { ...spec.task, reserve: noResources } }))

@@ -180,3 +180,32 @@ t.test('a scale to one during a stop-first canary leaves the old version serving
   world.apply(...promotionOps(world.web))
   t.same(world.run().serving, ['v2'])
 })
+
+t.test('a scale to one takes a starting canary away, and no timer promotes it then', async (t) => {
+  const world = worldWith({ update: { ...update, canary: { promote: 20_000 } } })
+    .deploy('deaf')
+    .run(2_000)
+  t.same(world.deploy('deaf', { replicas: 1 }).run(30_000).serving, ['v1'])
+  t.match(world.run().rollout.rollback?.failure, 'no slot is left for a canary')
+})
+
+t.test('a trial keeps its slot in a shrink, and its data does not return to the old version', async (t) => {
+  const world = withData(worldWith({ autoscale, update: { ...update, monitorMs: 60_000 } }))
+    .run()
+    .deploy('v2')
+    .run(1_000)
+  t.same(
+    [scaled(world, 2).serving, runningSlots(world)],
+    [
+      ['v2', 'v1'],
+      [1, 2],
+    ],
+  )
+  t.same(scaled(scaled(world.steer('pause'), 1), 3).serving, ['v2', 'v1', 'v1'])
+})
+
+t.test('a parked slot leaves a node that is too small for its new version', async (t) => {
+  const world = scaled(withData(worldWith({ autoscale })), 0)
+  world.node('large', { cpus: 32, supports: 6 })
+  t.equal(world.deploy('v2', { task: { resources: { reserve: { cpus: 16 } } } }).run().rollout.phase, 'completed')
+})

@@ -25,8 +25,9 @@ export function parkingOps({ view, service, spec }: Course, surplus: readonly Ta
   const parks = surplus.length > 0 && !spec.mode.isGlobal && isUnasked(service) && hasSlotData(service, spec)
   if ((!parks && parked.length === 0) || levelOf(view.cluster) < 6) return []
   const withNode = (slot: number): readonly ParkedSlot[] => {
-    const node = view.node(lastRunOf(view, id, slot)?.node ?? '')
-    return node === undefined ? [] : [{ slot, nodeName: node.name }]
+    const { node: on = '', specVersion = 0 } = lastRunOf(view, id, slot) ?? {}
+    const node = view.node(on)
+    return node === undefined ? [] : [{ slot, nodeName: node.name, specVersion }]
   }
   const going = new Set(surplus.map(({ slot }) => slot))
   const idle = [...(parks ? [...going].flatMap(withNode) : []), ...parked.filter(({ slot }) => !lastRunOf(view, id, slot))]

@@ -2,6 +2,7 @@
 
 import { canaryCountOf, type OpenCanary } from '../../model/canary.js'
 import { awaitedUntilMs } from '../../model/outliving.js'
+import { givenReplicas } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks } from '../slots.js'
@@ -88,6 +89,9 @@ function countOf(course: Course, canary: OpenCanary, places: readonly Place[]): 
   if (hasCanariesBeside(course)) return canaryCountOf(canary, places.length)
   if (places.length !== 1) return canaryCountOf(canary, Math.max(0, places.length - 1))
   // If a scale has taken the canary away, the last old task serves until the promotion.
-  const isTried = canary.stage === 'starting' || places[0]?.slot.tasks.some((task) => task.specVersion >= canary.fromVersion)
+  const { previous, rollout, updatedAtMs } = course.service
+  const wasScaled = updatedAtMs > (rollout?.startedAtMs ?? 0) && previous !== undefined && (givenReplicas(previous) ?? 1) > 1
+  const isTried =
+    (canary.stage === 'starting' && !wasScaled) || places[0]?.slot.tasks.some((task) => task.specVersion >= canary.fromVersion)
   return Number(isTried === true && canary.percent !== 0)
 }

@@ -28,7 +28,7 @@ export type CanaryVerdict =
   | { readonly type: 'waits'; readonly reason: string }
   /** Nothing under way will give this slot a ready canary, so the rollout's deadline runs. */
   | { readonly type: 'stuck'; readonly task: Task | undefined }
-  /** Its errors may be chance. The rollout's deadline runs until further requests decide. */
+  /** The evidence does not suffice. The rollout's deadline runs until it does. */
   | { readonly type: 'doubted'; readonly failure: Failure }
 
 export function canaryVerdict(
@@ -76,6 +76,11 @@ export function canaryVerdict(
   const after = `${Number(canary.promote) / 1000} s`
   const waits = { type: 'waits', reason: `watches the canary for ${after}` } as const
   if (tally.waitsUntil(atMs) || isOnTrial) return waits
+  if (tasks.length === 0)
+    return {
+      type: 'doubted',
+      failure: { reason: `no slot is left for a canary; add a replica, or run skein rollout promote ${spec.name}` },
+    }
   if (spec.routes === undefined)
     return { type: 'promoted', reason: `promoted after ${after}; without a route, no requests are counted` }
   // A new leader has no counts at first, and must not take that for a canary without errors.

@@ -1,4 +1,4 @@
-import { isUnderWay, lastGood, wasGood } from '../../model/rollout.js'
+import { hasEnded, isUnderWay, lastGood, wasGood } from '../../model/rollout.js'
 import type { Service } from '../../model/service.js'
 import { endedWithNode, rank, stoppedMessage, type Task } from '../../model/task.js'
 import { isSameProgram } from '../program.js'
@@ -11,9 +11,10 @@ import { timeToHealthMs } from './policy.js'
  * The spec version of a slot's next task. While an update is held, slots that it has not reached stay on their version, and new
  * slots get the last good version. Undefined if no version may start.
  */
-export function versionFor(course: Course, { tasks }: Slot): number | undefined {
+export function versionFor(course: Course, { number, tasks }: Slot): number | undefined {
   const { specVersion, rollout, kept } = course.service
   if (rollout?.rollback !== undefined) return specVersion
+  if (course.gate.state === 'open' && hasNewData(course, number, tasks)) return specVersion
   const firstCanary = isHeld(course) ? undefined : course.canary?.fromVersion
   if (!isHeld(course) && firstCanary === undefined)
     return versionForClients(course, tasks) ?? versionDuringTrial(course, tasks) ?? specVersion
@@ -21,6 +22,13 @@ export function versionFor(course: Course, { tasks }: Slot): number | undefined 
   const fallback = rollout?.phase === 'completed' ? undefined : lastGood(kept)
   if (last === undefined) return fallback?.specVersion ?? (course.gate.state === 'open' ? specVersion : undefined)
   return last.specVersion < (firstCanary ?? rollout?.specVersion ?? 0) ? last.specVersion : specVersion
+}
+
+/** True for a parked slot on whose data the new version has run. Only a rollback gives that data to an older version. */
+function hasNewData({ service: { rollout, parked }, policy }: Course, number: number, tasks: readonly Task[]): boolean {
+  if (parked === undefined || rollout === undefined || policy.order !== 'stop-first' || hasEnded(rollout)) return false
+  const isEmpty = tasks.every(({ desired }) => desired === 'remove')
+  return isEmpty && parked.some(({ slot, specVersion }) => slot === number && specVersion >= rollout.specVersion)
 }
 
 /**

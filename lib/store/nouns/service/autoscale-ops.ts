@@ -39,7 +39,7 @@ export const autoscaleOps = {
     },
   ),
   'service.parked': operation(
-    { level: 6, fields: { id: string, slots: array(object({ slot: natural, nodeName: string })) } },
+    { level: 6, fields: { id: string, slots: array(object({ slot: natural, nodeName: string, specVersion: natural })) } },
     (draft, { id, slots }) => {
       const was = draft.tables.service(id)
       if (was === undefined) return
