@@ -42,6 +42,11 @@ export const exceptions: readonly Rule[] = [
       kind === 'busy-worker' && setting.shape.endsWith('volume') && ledger.settings.autoscale === undefined,
   },
   {
+    name: "a busy worker's peer is away",
+    reason: 'The leader cannot count on that task, so a shrink keeps one that it can reach.',
+    covers: ({ kind, host = '' }, { ledger }) => kind === 'busy-worker' && ledger.faults > 0 && ledger.vacated.has(host),
+  },
+  {
     name: 'a fault interrupts',
     reason: 'The drill judges the gaps of a fault. Data, settings and evidence get no such excuse.',
     covers: (finding, { ledger }) =>

@@ -4,8 +4,8 @@ import type { Answer } from '../world/proxy.js'
 import { names } from '../world/shapes.js'
 import type { World } from '../world/world.js'
 
-/** The time from the leader's decision to a container's stop. The leader cannot have known of a younger job. */
-const noticeMs = 500
+/** The leader's decision precedes a stop by the agent's notice of 500 ms, and a few writes. It cannot know what came later. */
+const noticeMs = 1_000
 
 export class ServingJudge {
   readonly #world: World
@@ -29,10 +29,17 @@ export class ServingJudge {
     if (time.nowMs - sinceMs < noticeMs || stopped.isUnready) return
     const idle = world
       .running()
+      .filter((each) => time.nowMs - (workers.idleSinceMs.get(each) ?? 0) >= noticeMs)
       .filter((each) => !workers.busy.has(each) && !each.isUnready && each.program.version === stopped.program.version)
     const { items } = await operator.insist(() => cluster.tasks.list({ service: names.service }))
+    const host = items.find(({ id }) => id === stopped.task)?.nodeName ?? ''
     const kept = items.filter(({ desired }) => desired === 'running' || desired === 'ready')
     if (!kept.some(({ slot }) => slot === stopped.slot) && idle.some(({ task }) => kept.some(({ id }) => id === task)))
-      judge.finds({ promise: 'serving', kind: 'busy-worker', text: 'a busy worker is stopped, and an idle worker stays' })
+      judge.finds({
+        promise: 'serving',
+        kind: 'busy-worker',
+        host,
+        text: `the busy worker on ${host} is stopped, and an idle worker stays`,
+      })
   }
 }

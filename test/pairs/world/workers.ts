@@ -8,6 +8,8 @@ import type { World } from './world.js'
 export class Workers {
   /** The job that each container runs. */
   readonly busy = new Map<Container, { readonly job: string; readonly sinceMs: number }>()
+  /** When each container's last job ended. */
+  readonly idleSinceMs = new Map<Container, number>()
   /** The jobs that may not end yet. */
   readonly held = new Set<string>()
   /** The acknowledged jobs that no worker has finished. */
@@ -43,7 +45,9 @@ export class Workers {
       world.tell(`slot ${container.slot} begins ${job}`)
       this.busy.set(container, { job, sinceMs: world.time.nowMs })
       await world.within(Number.POSITIVE_INFINITY, () => signal.aborted || !this.held.has(job))
+      world.tell(`slot ${container.slot} ends ${job}`)
       this.busy.delete(container)
+      this.idleSinceMs.set(container, world.time.nowMs)
       if (!signal.aborted) this.owed.delete(job)
     })
     this.#stops.set(container, async () => {
