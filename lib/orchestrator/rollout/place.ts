@@ -24,6 +24,9 @@ export function placeOf(course: Course, whole: Slot): Place {
   const occupancy = { state: 'filled', task: incumbent } as const
   if (movesBeforeUpdate(course, incumbent, successor)) return { slot, occupancy }
   if (isSuccessorWanted(course, incumbent, successor)) return { slot, occupancy, successor }
+  // After a restart, a superseded canary can be the older task of its slot. The good task stays all the same.
+  const isFormerCanary = incumbent.specVersion > successor.specVersion && !course.freshness.isCurrent(incumbent)
+  if (isFormerCanary && course.standings.of(successor) === standing.good) return place
   // A task whose node has returned gives way to its running replacement, but never to a version that is being rolled back.
   return course.freshness.isCurrent(successor) || successor.specVersion === incumbent.specVersion ? place : { slot, occupancy }
 }
