@@ -132,3 +132,8 @@ export function endedWithNode({ observed, message }: Pick<Task, 'observed' | 'me
     (observed === 'orphaned' && / is gone(?:,|$)/.test(message))
   )
 }
+
+/** True if the task ended because its peer or engine died, or because its peer shut down. */
+export function endedByNodeDeathOrStop(task: Pick<Task, 'observed' | 'message'>): boolean {
+  return endedWithNode(task) || task.message.startsWith(stoppedMessage)
+}

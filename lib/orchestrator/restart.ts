@@ -8,7 +8,7 @@ import { meetsConstraints } from '../model/constraints.js'
 import { awaitedUntilMs } from '../model/outliving.js'
 import { defaultDrainMs, isReachable } from '../model/port.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
-import { endedWithNode, isTerminal, stoppedMessage, type Task, wasDisplaced } from '../model/task.js'
+import { endedByNodeDeathOrStop, endedWithNode, isTerminal, type Task, wasDisplaced } from '../model/task.js'
 import { nodeIsLost } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { nextNode } from './elsewhere.js'
@@ -60,7 +60,7 @@ export function verdictAfter(
  * slot. A task that fenced itself does not count as moved and gets the restart delay.
  */
 function wasMoved(last: Task): boolean {
-  return !isTerminal(last.observed) || wasDisplaced(last) || endedWithNode(last) || last.message.startsWith(stoppedMessage)
+  return !isTerminal(last.observed) || wasDisplaced(last) || endedByNodeDeathOrStop(last)
 }
 
 /** A moved task starts at once, unless it was still in a delay or is suspected of killing its nodes. */

@@ -1,7 +1,7 @@
 /** Decides whether the version of a rollout has failed in a slot. Pure. */
 import { delayedWords, isDelayed, isUnready, unreadyWords } from '../../model/health.js'
 import type { Rollout } from '../../model/rollout.js'
-import { endedWithNode, stoppedMessage, type Task } from '../../model/task.js'
+import { endedByNodeDeathOrStop, type Task } from '../../model/task.js'
 import { waitsForData } from '../../model/volume.js'
 import { nextNode } from '../elsewhere.js'
 import { delayAfterDeathsMs } from '../node-death.js'
@@ -35,7 +35,7 @@ export function crashIn(course: Course, rollout: Rollout, slot: Slot): Failure |
 function faultOf({ view, service, spec, port }: Course, rollout: Rollout, slot: Slot, task: Task): string | undefined {
   const ofRollout = slot.tasks.filter(({ specVersion }) => specVersion >= rollout.specVersion)
   if (delayAfterDeathsMs(view, ofRollout, task, spec.restart) !== undefined) return 'seems to kill the nodes that run it'
-  if (!endedByItself(task) || endedWithNode(task) || task.message.startsWith(stoppedMessage)) return undefined
+  if (!endedByItself(task) || endedByNodeDeathOrStop(task)) return undefined
   if (task.observed === 'failed') return `failed: ${task.message}`
   const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(rollout, slot))
   if (task.observed === 'complete') return mustRunOn ? `ended instead of running on: ${task.message}` : undefined

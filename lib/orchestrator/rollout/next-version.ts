@@ -1,6 +1,8 @@
+// Chooses the version of a slot's next task. Pure.
+
 import { hasEnded, isUnderWay, lastGood, wasGood } from '../../model/rollout.js'
 import type { Service } from '../../model/service.js'
-import { endedWithNode, rank, stoppedMessage, type Task } from '../../model/task.js'
+import { endedByNodeDeathOrStop, rank, type Task } from '../../model/task.js'
 import { isSameProgram } from '../program.js'
 import { ableTasks, type Slot } from '../slots.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
@@ -53,8 +55,7 @@ function versionForClients(course: Course, tasks: readonly Task[]): number | und
 
 /** The index of the last task that ended with its peer or engine during the rollout. -1 unless a good task was among those. */
 function lastCutOff({ rollout, kept }: Service, tasks: readonly Task[]): number {
-  const wasCutOff = (task: Task): boolean =>
-    task.observedAtMs >= (rollout?.startedAtMs ?? 0) && (endedWithNode(task) || task.message.startsWith(stoppedMessage))
+  const wasCutOff = (task: Task): boolean => task.observedAtMs >= (rollout?.startedAtMs ?? 0) && endedByNodeDeathOrStop(task)
   return tasks.some((task) => wasCutOff(task) && wasGood(kept, task.specVersion)) ? tasks.findLastIndex(wasCutOff) : -1
 }
 

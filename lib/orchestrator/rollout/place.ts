@@ -1,3 +1,5 @@
+// Reads a slot that may hold two live tasks. Pure.
+
 import type { Task } from '../../model/task.js'
 import { hasRoomFor } from '../../scheduler/index.js'
 import { ableTasks, occupancyOf, type Slot } from '../slots.js'

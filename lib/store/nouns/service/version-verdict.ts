@@ -4,7 +4,7 @@ import { openCanaryOf } from '../../../model/canary.js'
 import { levelOf } from '../../../model/level.js'
 import { defaultMonitorMs, hasEnded, isProven, type KeptVersion, lastGood, trialFromMs } from '../../../model/rollout.js'
 import type { Service } from '../../../model/service.js'
-import { endedWithNode, stoppedMessage, wasDisplaced } from '../../../model/task.js'
+import { endedByNodeDeathOrStop, wasDisplaced } from '../../../model/task.js'
 import type { View } from '../../view.js'
 import { sharesOf } from '../task/census.js'
 import { portWaitOf } from './port-wait.js'
@@ -22,8 +22,7 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
   const census = view.census(id)
   if ([...sharesOf(census)].some((share) => share.specVersion < first && share.meantToRun > 0)) return 'unproven'
   const hasFailed = [...census.failures].some(
-    (task) =>
-      task.specVersion >= first && !endedWithNode(task) && !wasDisplaced(task) && !task.message.startsWith(stoppedMessage),
+    (task) => task.specVersion >= first && !endedByNodeDeathOrStop(task) && !wasDisplaced(task),
   )
   // A version in a crash loop runs much of the time, so after a failure only a task that has lasted counts. The same holds if
   // an earlier version was good, because a rollback would prefer this version to it.
