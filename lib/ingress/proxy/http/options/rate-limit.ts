@@ -18,6 +18,7 @@ export class RateLimits {
 
   /** Forgets the limits that these services do not have. */
   keepOnly(services: readonly CatalogService[]): void {
+    if (this.#buckets.size === 0) return
     const keys = new Set(services.flatMap((service) => service.routes?.map((route) => keyOf(route, service))))
     for (const key of this.#buckets.keys()) if (!keys.has(key)) this.#buckets.delete(key)
   }
