@@ -117,6 +117,9 @@ t.test('without a quorum the survivor names the silent managers, and reports the
   const task = { driver: 'inline', command: ['web'] }
   await m1.peer.services.create({ name: 'each', mode: 'global', task })
   await eventually('all have a task', async () => (await m1.peer.services.get('each')).running === 4)
+  // The leader gave that answer. After the cut, m1 answers from the entries that it has applied itself.
+  await m1.peer.kv.put('before-the-cut', '')
+  await eventually('m1 knows it', async () => (await m1.peer.kv.get('before-the-cut', { stale: true })) !== undefined)
   // The two others are cut off from each other too, and see the same loss from their side.
   const heals = [split([m1, w1], [m2, m3]), split([m2], [m3])]
   await eventually('the loss is sent', async () => eventsOf('quorum').includes('began quorum from m1'))
