@@ -41,6 +41,8 @@ const record = new Record([records.committed, records.local])
 const progress = new Progress()
 /** The reason of each skipped test. */
 const skips = []
+/** What has failed. It is printed again at the end, because a long log is read from there. */
+const failures = []
 const ending = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, async () => {
@@ -54,6 +56,7 @@ if (await check('types check and the build is made', process.execPath, 'scripts/
 else progress.say('tests not run: the build failed')
 progress.end()
 for (const reason of new Set(skips)) progress.say(`skipped ${skips.filter((each) => each === reason).length}: ${reason}`)
+for (const words of failures) progress.say(`\n${words.split('\n').slice(0, 20).join('\n')}`)
 const { passed, failed, skipped } = progress.counts
 progress.say(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`)
 process.exit(failed === 0 ? 0 : 1)
@@ -86,7 +89,7 @@ async function runTests() {
 async function check(name, command, ...args) {
   const { failed, output } = await progress.during(name, () => runCommand(command, args))
   progress.say(`${failed ? 'FAILED' : 'ok'}  ${name} (${progress.seconds.get(name)} s)`)
-  if (failed) progress.say(output)
+  if (failed) report(`not ok: ${name}\n${output}`)
   return !failed
 }
 
@@ -146,7 +149,12 @@ async function runBatch(batch, members, { node = process.execPath, engine, label
     record.note(file, cost)
     if (plan.times) progress.say(`${file}: ${cost.wall.toFixed(1)} s, ${cost.cpu.toFixed(1)} s of processor time`)
   }
-  if (failed > 0) progress.say(`\n${words}`)
+  if (failed > 0) report(words)
+}
+
+function report(words) {
+  failures.push(words)
+  progress.say(`\n${words}`)
 }
 
 /** A file that takes longer hangs. Each limit is several times what the longest such file takes on a busy machine. */
