@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { inspect } from 'node:util'
 import t from 'tap'
+import { limited } from '../../lib/base/limited.js'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { ClientLinks } from '../../lib/client/connection/client-links.js'
 import { LinkCaller } from '../../lib/client/connection/link-caller.js'
@@ -76,16 +77,18 @@ async function keyOf(role: KeyRole, namespace: string | undefined): Promise<stri
   return (await peer.access.create({ name: `the-${role}`, role, namespace })).key
 }
 
-function callerOf(key: string): LinkCaller {
+/** The link is up before the calls begin. Their work in this process would count against the time of its handshake. */
+async function callerOf(key: string): Promise<LinkCaller> {
   const links = new ClientLinks({ clock: systemClock }, key)
   t.teardown(() => links.stop())
+  await links.reach(undefined)
   return new LinkCaller({ clock: systemClock, random: systemRandom, choice: new ManagerChoice(links), stopping: links.stopping })
 }
 
 const tenants = await Promise.all(
   keyRoles.map(async (role) => {
     const key = await keyOf(role, 'shop')
-    return { role, key, caller: callerOf(key) }
+    return { role, key, caller: await callerOf(key) }
   }),
 )
 
@@ -190,8 +193,10 @@ t.test('each role may call exactly its verbs, and learns and changes nothing of 
       likeNone('0aaaaaaaaaaa.1.1', foreign.rival.slice(-1)),
     ])
   }
+  // All calls at once would use up each other's deadlines on a busy machine.
+  const inTurn = limited(32)
   const tryAll = (verbs: readonly AnyVerb[]) =>
-    Promise.all(verbs.flatMap((verb) => tenants.map((tenant) => tryVerb(verb, tenant))))
+    Promise.all(verbs.flatMap((verb) => tenants.map((tenant) => inTurn(() => tryVerb(verb, tenant)))))
   const writes = verbNames.filter((verb) => traitsOf(verb).effect === 'write')
   // These make objects of the caller's own under the foreign names, which another verb would then find.
   const creating = writes.filter((verb) => /\.(create|ensure|puts?|increment|transaction|login|reserve|add)$/.test(verb))
@@ -203,7 +208,7 @@ t.test('each role may call exactly its verbs, and learns and changes nothing of 
 })
 
 t.test('the cluster’s admin passes the gate for every verb but those of peers', async (t) => {
-  const caller = callerOf(await keyOf(admin, undefined))
+  const caller = await callerOf(await keyOf(admin, undefined))
   const codes = await Promise.all(verbNames.map(async (verb) => (await attempt(caller, verb, { no: 'sense' }, 'rival')).code))
   const expected = (verb: AnyVerb) => (rightsOf(verb) === 'no key' ? 'ERR_SKEIN_FORBIDDEN' : 'ERR_SKEIN_INVALID_OPTION')
   t.same(
