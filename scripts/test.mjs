@@ -1,6 +1,6 @@
 // Runs the checks and tests of suites or parts, and ends with the true count: `N passed, N failed[, N skipped]`.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
-import { readdirSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -10,7 +10,7 @@ import { planOf } from './test/plan.mjs'
 import { Progress } from './test/progress.mjs'
 import { Record } from './test/record.mjs'
 import { inOrder, runTogether } from './test/schedule.mjs'
-import { batchOf, computes, isInSuite, moreSeeds, onEachEngine, onEachNode, solitary } from './test/suites.mjs'
+import { batchOf, computes, isInSuite, moreSeeds, onEachNode, onSecondEngine, solitary } from './test/suites.mjs'
 import { runTapFiles } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -36,7 +36,9 @@ const processors = Math.min(2, availableParallelism())
 
 const allNames = listNames()
 const plan = readPlan()
-const otherEngine = plan.engine && resolve(plan.engine)
+/** The release suite also runs on the engine that `.ci/run` has unpacked. */
+const unpacked = plan.suite.includes('release') ? ['/usr/local/lib/skein-test-engine'].find(existsSync) : undefined
+const otherEngine = plan.engine ? resolve(plan.engine) : unpacked
 const record = new Record([records.committed, records.local])
 const progress = new Progress()
 /** The reason of each skipped test. */
@@ -65,7 +67,7 @@ async function runTests() {
   const { names, whole } = plan
   const isSolitary = (name) => solitary.includes(batchOf(name))
   const together = names.filter((name) => !isSolitary(name))
-  const again = otherEngine ? together.filter((name) => onEachEngine.includes(name)) : []
+  const again = otherEngine ? onSecondEngine(plan) : []
   const portable = together.filter((name) => isInSuite('quick', name) || onEachNode.includes(name))
   const checks = [...new Set(whole.flatMap((suite) => checksOf[suite] ?? []))]
   const jobs = [

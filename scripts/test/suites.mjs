@@ -121,7 +121,7 @@ const onSharedEngines = [
 ]
 
 /** The tests of images, builds and names. They depend on the engine's version and on its image store. */
-export const onEachEngine = [
+const onEachEngine = [
   'system/builds',
   'system/docker-files',
   'system/image-pins',
@@ -136,6 +136,13 @@ export const onEachNode = ['cluster/http2', 'cluster/kept-proxy']
 
 /** These files judge times on a whole cluster, so nothing runs beside them. They run last. */
 export const solitary = ['drill/drill', 'system/one-kubernetes']
+
+/** The files that run on the second engine. A whole tier repeats only those of images and builds, and `release` runs all. */
+export function onSecondEngine({ names, whole }) {
+  if (whole.includes('release')) return onEachEngine
+  const repeated = whole.length > 0 ? ['system/builds', 'system/images'] : onEachEngine
+  return names.filter((name) => repeated.includes(name))
+}
 
 export function isInSuite(suite, name) {
   if (suite in named) return isAmong(named[suite], name)
