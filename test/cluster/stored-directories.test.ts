@@ -2,7 +2,11 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
+import { systemClock } from '../../lib/base/system.js'
+import { createPeerOver } from '../../lib/peer/index.js'
 import { Ledger } from '../machines/ledger.js'
+import { realNetwork } from './places.js'
 import { eventually, freshDir, startPeer } from './support.js'
 
 /** Formats 1 to 3 each hold one manager with a service of three tasks, 201 keys, a secret, a config and a network. */
@@ -71,7 +75,11 @@ t.test('a directory of format-4 keeps a machine: checkpoint, results and tail', 
 t.test('a directory of format-5 keeps the rows that came with level 5', { timeout: 120_000 }, async (t) => {
   const dir = join(freshDir(t), 'm1')
   cpSync(join(stored, 'format-5'), dir, { recursive: true })
-  const [peer, machine] = [await startPeer(t, { dir }), new Ledger()]
+  // A queue drops a completed job after a day, so this peer lives in the hour after the directory was written.
+  const sinceMs = Date.now() - Date.parse('2026-12-27T07:00:00Z')
+  const clock = { ...systemClock, wallMs: () => Date.now() - sinceMs }
+  await using peer = await createPeerOver(realNetwork(clock), { dir, logger: silentLogger })
+  const machine = new Ledger()
   t.match((await peer.services.get('web')).spec, { drainMs: 4_000, note: 'kept as it is' })
   t.match(await peer.services.versions('web'), [{ specVersion: 2 }, { specVersion: 1, verdict: 'good' }])
   t.match(await peer.services.get('report'), {
