@@ -90,6 +90,8 @@ export interface Spare extends NodeRef, InNamespace {
   readonly isOpen?: boolean
   /** Of a `source`: a task has been given the data on the target. */
   readonly isTried?: boolean
+  /** Of a `copy`: what a restore has overwritten. It has `expiresAtMs`, counts towards no quota or `keep`, and blocks no removal. */
+  readonly isUndo?: boolean
   /** Its node is to delete it. This is never taken back. */
   readonly isDropped?: boolean
 }

@@ -12,6 +12,7 @@ import type { View } from '../../view.js'
 import { revokeKey } from '../access-key/ops.js'
 import { forgetBlobsIn } from '../blob/ops.js'
 import { forgetReleasesIn } from '../release/ops.js'
+import { dropUndoCopiesIn } from '../transfer/ends.js'
 import { changeSettings } from './change.js'
 import { contentsOf, findNamespace, stillStopping } from './queries.js'
 
@@ -60,6 +61,7 @@ export const namespaceOps = {
     const { id } = findNamespace(draft.tables, name)
     refuseContents(draft.tables, name)
     forgetBlobsIn(draft, name)
+    dropUndoCopiesIn(draft, name)
     // Without claims and keys, a lease holds nothing, and a duty's record is only history.
     const { leases } = draft.tables
     for (const lease of leases.ofTenant(name)) draft.write({ kind: 'lease', key: lease.id, record: undefined })

@@ -71,3 +71,9 @@ export function beforeRebinding(draft: Draft, name: string, node?: string): void
   }
   draft.write({ kind: 'spare', key: occupant.id, record: undefined })
 }
+
+/** A later namespace of the same name must not see these copies. */
+export function dropUndoCopiesIn(draft: Draft, namespace: string): void {
+  for (const spare of [...draft.tables.spares()])
+    if (spare.isUndo && spare.namespace === namespace) writeSpare(draft, { ...spare, isDropped: true })
+}

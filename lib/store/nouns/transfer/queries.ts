@@ -151,7 +151,7 @@ export function copiesDisplacedBy(view: View, { names, keep }: Pick<Transfer, 'n
 
 /** What counts towards a namespace's quotas. */
 export function sparesIn(view: View, namespace: string | undefined): readonly Spare[] {
-  return [...view.spares()].filter((spare) => spare.namespace === namespace && !spare.isDropped)
+  return [...view.spares()].filter((spare) => spare.namespace === namespace && !spare.isDropped && !spare.isUndo)
 }
 
 /** A restore or a return needs the spare copy. */
