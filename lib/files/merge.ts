@@ -52,6 +52,35 @@ export function isMeantForData(source: string, sent: Listing): boolean {
 }
 
 export function planMerge(input: MergeInput): Merge {
+  const spared = sparedFiles(input)
+  // A spared file counts as a task's from now on, so that no later version removes it.
+  const merge = mergeOf({ ...input, base: new Map([...input.base].filter(([path]) => !spared.has(path))) })
+  return { ...merge, kept: [...spared, ...merge.kept] }
+}
+
+/**
+ * The sent files that the new version lacks, in directories to which tasks have added and which would lose most of their sent files.
+ * Such a version comes from a checkout without the uploads. A renamed file is not lost.
+ */
+function sparedFiles({ base, next, now, isComplete, pending }: MergeInput): ReadonlySet<string> {
+  const arriving = new Set([...next].flatMap(([path, { content }]) => (base.has(path) ? [] : content)))
+  const sent = [...base].filter(([, { type }]) => type === 'file')
+  const lost = sent.flatMap(([path, { content }]) => (next.has(path) || arriving.has(content) ? [] : path))
+  const grown = ancestorsOf([...now.keys()].filter((path) => !base.has(path) && !pending.has(path)))
+  const [sentCounts, lostCounts] = [countsBelow(sent.map(([path]) => path)), countsBelow(lost)]
+  const isSpared = (directory: string): boolean =>
+    (!isComplete || grown.has(directory)) && 2 * (lostCounts.get(directory) ?? 0) > (sentCounts.get(directory) ?? 0)
+  return new Set(lost.filter((path) => now.has(path) && [...ancestorsOf([path])].some(isSpared)))
+}
+
+/** By directory, how many of the paths lie below it. */
+function countsBelow(paths: readonly string[]): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>()
+  for (const path of paths) for (const at of ancestorsOf([path])) counts.set(at, (counts.get(at) ?? 0) + 1)
+  return counts
+}
+
+function mergeOf(input: MergeInput): Merge {
   const { base, next, now, isComplete, pending } = input
   const isChanged = (path: string): boolean => !pending.has(path) && !isSame(now.get(path), base.get(path))
   const changed = [...new Set([...base.keys(), ...now.keys()])].filter(isChanged)
