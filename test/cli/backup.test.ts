@@ -19,6 +19,9 @@ t.test('backup writes what the cluster gives, and restore makes a directory from
   t.equal(await run(world, 'backup a.backup'), 0, world.err())
   t.match(world.out(), /a\.backup: .*Keep the passphrase somewhere else/)
   t.same(await readFile(join(cwd, 'a.backup')), Buffer.concat(world.state.backup))
+  const piped = fakeWorld({ cwd, env })
+  piped.state.backup = [Buffer.from('sealed '), Buffer.from('bytes')]
+  t.same([await run(piped, 'backup -'), piped.out()], [0, 'sealed bytes'])
 
   const fromStdin = fakeWorld({ cwd, env: {}, readStdin: async () => Buffer.from('correct horse\n') })
   t.equal(await run(fromStdin, 'restore a.backup --dir new --name m1'), 0, fromStdin.err())

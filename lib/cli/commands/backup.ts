@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { memory } from '../../base/size-text.js'
 import type { RestoredCluster } from '../../offline/restore.js'
+import { refuseTerminal, writeBytes } from '../byte-output.js'
 import { type Act, addSharedOptions, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { passphraseOf } from '../passphrase.js'
@@ -14,7 +15,7 @@ export function addBackupCommands(program: Command, act: Act): void {
     program
       .command('backup')
       .description(`write the cluster as it is now to one sealed file; ${passphrase}`)
-      .argument('<file>', 'where to; a backup that is there already stays until the new one is complete')
+      .argument('<file>', 'where to, or - for stdout; a backup that is there already stays until the new one is complete')
       .option('--images', 'also hold the images that the cluster stores itself'),
   ).action(act(backup))
   program
@@ -28,11 +29,16 @@ export function addBackupCommands(program: Command, act: Act): void {
 }
 
 async function backup(session: Session, given: string, { images }: { readonly images?: true }): Promise<ExitCode> {
+  if (given === '-') refuseTerminal(session.world, 'backup')
   const passphrase = await passphraseOf(session)
+  const pieces = (await session.cluster()).backup({ passphrase, signal: session.signal, ...(images && { images }) })
+  if (given === '-') {
+    await writeBytes(session.world, pieces)
+    return exitCodes.done
+  }
   const file = resolve(session.world.cwd, given)
-  const cluster = await session.cluster()
   const { writeBackup } = await import('../../client/backup-file.js')
-  const sizeBytes = await writeBackup(file, cluster.backup({ passphrase, signal: session.signal, ...(images && { images }) }))
+  const sizeBytes = await writeBackup(file, pieces)
   const words = `✔ ${file}: ${memory(sizeBytes)}. Keep the passphrase somewhere else: nothing opens the backup without it`
   session.output.value({ file, sizeBytes }, words, file)
   return exitCodes.done
