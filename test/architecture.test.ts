@@ -55,6 +55,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   discovery: ['base', 'model', 'contract'],
   ingress: ['base', 'model', 'wire', 'discovery', 'contract', 'drivers', 'agent', 'overlay/transport'],
   manager: [
+    'files',
     'base',
     'blobs',
     'drivers',

@@ -10,6 +10,7 @@ export class TransferProgress implements Disposable {
   readonly #session: Session
   /** By subject, the last text without its numbers. */
   readonly #said = new Map<string, string>()
+  readonly #warnings = new Set<string>()
   #saidAtMs = Number.NEGATIVE_INFINITY
   #isDrawn = false
   #open: VolumeTransfer | undefined
@@ -21,10 +22,14 @@ export class TransferProgress implements Disposable {
   readonly onProgress = (transfer: VolumeTransfer): void => {
     const { id, volumes, from, to, phase, reason, copiedBytes, totalBytes } = transfer
     this.#open = ['done', 'failed', 'cancelled'].includes(phase) ? undefined : transfer
+    if (phase === 'starting' || phase === 'done') transfer.omissions?.forEach(this.onWarning)
     const amount = phase === 'copying' && totalBytes > 0 ? amountText(copiedBytes, totalBytes) : ''
     if (this.#open !== undefined)
       this.#show(id, `${volumes.join(', ')}: ${from} → ${to}: ${phase}${reason && ` (${reason})`}`, amount)
   }
+
+  /** Warnings are printed at the end. */
+  readonly onWarning = (text: string): void => void this.#warnings.add(text)
 
   readonly onBytes = (doneBytes: number, totalBytes = 0): void => this.#show('', 'archive:', amountText(doneBytes, totalBytes))
 
@@ -43,6 +48,7 @@ export class TransferProgress implements Disposable {
   [Symbol.dispose](): void {
     const { world, output, signal } = this.#session
     if (this.#isDrawn) world.stderr.write('\r\x1b[K')
+    for (const text of this.#warnings) output.say(`warning: ${printable(text)}`)
     if (signal.aborted && this.#open !== undefined)
       output.say(
         `the ${this.#open.kind} goes on by itself; repeat the command to follow it, or end it with skein volume move ${this.#open.volumes[0]} --cancel`,

@@ -16,27 +16,32 @@ import { type Change, changesIn, framesOf, Refusal } from '../files/mirror/chang
 import { Picture } from '../files/mirror/picture.js'
 import { exportPieceBytes, pieceDigestBytes, pieceDigestOf } from '../files/mirror-to-tar.js'
 import { changesOfTar } from '../files/tar-to-mirror.js'
+import { isCopyPath } from '../model/files.js'
 import type { Calls } from './calls.js'
 
 type Wait = (transfer: VolumeTransfer, o: TransferCall) => Promise<VolumeTransfer>
 
 /** The last piece of an import waits for the node's disk. */
 const stepMs = 600_000
+/** The first bytes of files that are taken for tar archives. */
+const otherPackers = { bzip2: /^425a68..3141/, xz: /^fd377a585a00/, zip: /^504b0304/, zstd: /^28b52ffd/ }
 
 export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTransfers, 'export' | 'exportFile' | 'import'> {
   async function* exported(name: string, have: Uint8Array, o: ExportCall = {}): AsyncGenerator<Change> {
-    refuseUnknown('volumes.export', o, ['copy', 'live', 'onProgress', 'onBytes'], sharedOptions)
+    refuseUnknown('volumes.export', o, ['copy', 'live', 'onProgress', 'onBytes', 'onWarning'], sharedOptions)
     const { live = false, signal } = o
     const own =
       live || o.copy !== undefined
         ? null
         : await call('volumes.copy', { name, forExport: true }, { deadlineMs: stepMs, ...signalOf(o) })
-    const copy = own === null ? o.copy : (await wait(own, o)).id
+    const { id: copy = o.copy, omissions = [] } = own === null ? {} : await wait(own, o)
+    for (const text of omissions) o.onWarning?.(text)
     try {
       for await (const change of changesIn(
         caller.stream('volumes.export', { name, live, have, ...(copy && { copy }) }, signal),
       )) {
         if (change.type === 'progress') o.onBytes?.(change.doneBytes, change.totalBytes)
+        else if (change.type === 'warning') o.onWarning?.(change.text)
         else yield change
       }
     } catch (cause) {
@@ -82,7 +87,10 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       const destination = { name, force: o.force ?? false, ...(o.to && { to: o.to }) }
       const id = await call('volumes.upload', destination, step)
       const picture = await Picture.of(changesIn(caller.stream('volumes.inventory', { id }, o.signal)))
-      const changes = changesOfTar(await unzipped(archive, o.onBytes), picture, { allowsOutsideLinks: o.outsideLinks ?? false })
+      const changes = changesOfTar(await unzipped(archive, o.onBytes), picture, {
+        allowsOutsideLinks: o.outsideLinks ?? false,
+        destination: picture.destination ?? { isSent: isCopyPath(name) },
+      })
       let offset = 0
       try {
         for await (const frames of framesOf(changes, feedBytesMax * 0.8)) {
@@ -132,7 +140,9 @@ async function unzipped(
     }
   })()
   const { value: first = new Uint8Array() } = await counted.next()
+  const packer = Object.entries(otherPackers).find(([, magic]) => magic.test(Buffer.from(first.subarray(0, 10)).toString('hex')))
   const whole = (async function* () {
+    if (packer !== undefined) throw new Refusal(`the archive is packed with ${packer[0]}; give a plain or gzipped tar archive`)
     yield first
     yield* counted
   })()

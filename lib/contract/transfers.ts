@@ -29,6 +29,8 @@ export interface VolumeTransfer {
   readonly totalBytes: number
   /** Why it waits or has failed. May be empty. */
   readonly reason: string
+  /** Says what the tasks see and the transfer leaves out, such as ACLs. */
+  readonly omissions?: readonly string[]
   /** The id of a task that has failed with the data on `to`. */
   readonly failedTask?: string
   /** Set for a copy that a service's `backup` has begun. */
@@ -87,6 +89,8 @@ export interface ExportCall extends Pick<TransferCall, 'signal' | 'onProgress'> 
   readonly live?: boolean | undefined
   /** Called with the bytes that have been read, and the size of the data. */
   readonly onBytes?: ((doneBytes: number, totalBytes: number) => void) | undefined
+  /** Called with what the tasks see and the archive leaves out, such as ACLs. */
+  readonly onWarning?: ((text: string) => void) | undefined
 }
 
 export interface VolumeTransfers {

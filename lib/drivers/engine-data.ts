@@ -1,14 +1,29 @@
 /** What the leader may ask of a node to move and copy the data in its engine. */
+import type { RootLook } from '../files/mirror/commands.js'
+import type { Scoped } from '../model/scope.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 
 /** A volume or a path. In a volume that holds a spare copy, `part` numbers the volumes and paths that were copied. */
 export interface DataPlace {
   readonly source: string
   readonly part?: number
+  /** Only this folder of the volume is meant. */
+  readonly folder?: string
+  readonly inner?: readonly InnerVolume[]
   /** For a volume that has to be created. */
   readonly labels?: Readonly<Record<string, string>> | undefined
   /** The data that is there already may be written over. */
   readonly overwrites?: boolean | undefined
+}
+
+/** An image's own VOLUME that a slot sees inside a place. Its data is read and written as a part of that place. */
+export interface InnerVolume extends Scoped {
+  /** `SERVICE.SLOT` */
+  readonly slot: string
+  /** In the container. */
+  readonly path: string
+  /** Relative to the place. */
+  readonly below: string
 }
 
 /** Leads to bytes on a node. Whoever has it may read them. */
@@ -26,6 +41,8 @@ export interface PassReport {
   readonly totalBytes: number
   /** Set once the pass is on the disk. */
   readonly changedBytes?: number
+  /** What the pass has left out. */
+  readonly warning?: string
   /** `isFinal`: another attempt would meet the same. */
   readonly failure?: { readonly why: string; readonly isFinal: boolean }
 }
@@ -38,10 +55,13 @@ interface Work {
 
 /** method → [parameters, result]. */
 export interface DataCalls {
-  /** Also sees what the peer's user cannot. An existing volume always counts as `data`. */
-  lookAtData: [Pick<Work, 'places'>, readonly { readonly state: 'missing' | 'empty' | 'data'; readonly identity: string }[]]
-  /** Gets the image of a task that is about to come. */
-  fetchImage: [{ readonly task: string; readonly spec: ResolvedServiceSpec['task'] }, null]
+  /** Also sees what the peer's user cannot. An existing volume counts as `data`, unless a `folder` of it is named. */
+  lookAtData: [Pick<Work, 'places'>, readonly RootLook[]]
+  /** Gets the image of a task that is about to come. With `withVolumes`, a node of level 6 answers with its VOLUME paths. */
+  fetchImage: [
+    { readonly task: string; readonly spec: ResolvedServiceSpec['task']; readonly withVolumes?: true },
+    readonly string[] | null,
+  ]
   /** Lets the holder of the offer read this pass. */
   offerPass: [Work & { readonly pass: number; readonly stillness: Stillness }, DataOffer]
   /** Begins the pass when the earlier ones have ended, if the leader then confirms it. */

@@ -41,6 +41,8 @@ export interface SlotVolume {
   readonly name: string
   readonly service: string
   readonly slot: number
+  /** The image's VOLUME. Nodes below level 6 do not say it. */
+  readonly path?: string
 }
 
 /** The leader's answer to a task that is about to mount data. */

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { type Change, type Entry, type Extent, Refusal, zeroBlock } from './mirror/changes.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
+import { checksumBlockOf, checksumComment, newChecksum } from './tar-checksum.js'
 
 /** An interrupted export is compared and continued in pieces of this size. */
 export const exportPieceBytes = 1024 * 1024
@@ -28,16 +29,22 @@ export async function* tarOf(changes: AsyncIterable<Change> | Iterable<Change>, 
     at += filled
     filled = 0
   }
-  for await (const part of partsOf(changes)) {
-    if (!Buffer.isBuffer(part)) yield part
-    else
-      for (let from = 0; from < part.length; ) {
-        const count = part.copy(piece, filled, from)
-        from += count
-        filled += count
-        if (filled === exportPieceBytes) yield* flush()
-      }
+  function* write(bytes: Buffer): Generator<Change> {
+    for (let from = 0; from < bytes.length; ) {
+      const count = bytes.copy(piece, filled, from)
+      from += count
+      filled += count
+      if (filled === exportPieceBytes) yield* flush()
+    }
   }
+  const checksum = newChecksum()
+  for await (const part of partsOf(changes)) {
+    if (Buffer.isBuffer(part)) {
+      checksum.update(part)
+      yield* write(part)
+    } else yield part
+  }
+  yield* write(checksumBlockOf(checksum))
   if (filled > 0) yield* flush()
   yield { type: 'end', totalBytes: at, changedBytes }
 }
@@ -45,7 +52,7 @@ export async function* tarOf(changes: AsyncIterable<Change> | Iterable<Change>, 
 async function* partsOf(changes: AsyncIterable<Change> | Iterable<Change>): AsyncGenerator<Buffer | Change> {
   let content: Content | undefined
   for await (const change of changes) {
-    if (change.type === 'progress') yield change
+    if (change.type === 'progress' || change.type === 'warning') yield change
     if (change.type === 'data') yield* content?.write(change.at, change.bytes) ?? []
     if (change.type !== 'entry') continue
     yield* content?.end() ?? []
@@ -59,12 +66,13 @@ async function* partsOf(changes: AsyncIterable<Change> | Iterable<Change>): Asyn
 
 function headOf(entry: Entry, extents: readonly Extent[] | undefined): Buffer {
   const { type, modifiedUs, sizeBytes } = entry
-  if (!entry.path.includes('/') && type !== 'directory')
-    throw new Refusal('the path is a single file, which needs no archive; copy it')
+  const isTop = !entry.path.includes('/')
+  if (isTop && type !== 'directory') throw new Refusal('the path is a single file, which needs no archive; copy it')
   const relative = (path: string): string => path.replace(/^\d+/, '.')
   const path = relative(entry.path) + (type === 'directory' ? '/' : '')
   const link = type === 'hard-link' ? relative(entry.link) : entry.link
-  const more = modifiedUs % 1e6 === 0 && modifiedUs >= 0 ? {} : { mtime: (modifiedUs / 1e6).toFixed(6) }
+  const time = modifiedUs % 1e6 === 0 && modifiedUs >= 0 ? {} : { mtime: (modifiedUs / 1e6).toFixed(6) }
+  const more = { ...time, ...(isTop && { comment: checksumComment }) }
   const plain = { ...entry, path, link, modifiedMs: modifiedUs / 1000, more }
   if (extents === undefined) return headerOf(plain)
   const map = Buffer.from(`${[extents.length + 1, ...extents.flat(), sizeBytes, 0].join('\n')}\n`)

@@ -7,6 +7,11 @@ import { type ReadEntry, readTar } from './tar-reader.js'
 /** The first entry, which is the file or directory that was sent. All other entries lie below it. */
 export const rootName = 'skein-content'
 
+/** Beside that entry, a volume records what was sent. The writes alternate between two files. */
+export function stateFile(serial: number): string {
+  return `sent-${serial % 2}.json`
+}
+
 export type SentType = 'file' | 'directory' | 'link'
 export type SentEntry = ReadEntry & { readonly type: SentType }
 

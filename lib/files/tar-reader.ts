@@ -154,7 +154,7 @@ function untilNul(text: string): string {
   return end < 0 ? text : text.slice(0, end)
 }
 
-function damaged(why: string): SkeinError {
+export function damaged(why: string): SkeinError {
   return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `the archive is damaged: ${why}`, { path: 'archive' })
 }
 
@@ -187,8 +187,10 @@ class Source {
     return Buffer.concat(parts)
   }
 
+  /** Zeros in the place of a header look like the archive's end. */
   async drain(): Promise<void> {
-    while (!(await this.#chunks.next()).done);
+    for (let rest: Uint8Array | undefined = this.#held; rest !== undefined; rest = (await this.#chunks.next()).value)
+      if (rest.some(Boolean)) throw damaged(`it goes on after an empty block at byte ${this.position - blockBytes}`)
   }
 
   async close(): Promise<void> {

@@ -1,18 +1,39 @@
 /** Reads a tar archive as one pass of a mirror, and refuses what leads outside the archive's directory. */
-import { type Change, type Entry, mirrorBlockBytes, parentOf, Refusal, shownPath, zeroBlock } from './mirror/changes.js'
+import { laidOut, seenPathOf } from './import-layout.js'
+import {
+  type Change,
+  type Destination,
+  type Entry,
+  isAtOrBelow,
+  mirrorBlockBytes,
+  parentOf,
+  Refusal,
+  shownPath,
+  zeroBlock,
+} from './mirror/changes.js'
 import type { Picture } from './mirror/picture.js'
+import { verified } from './tar-checksum.js'
 import { type ReadEntry, readTar } from './tar-reader.js'
 
 /** As in Linux. */
 const linksFollowedMax = 40
 const pathBytesMax = 4_000
 
+interface ImportRules {
+  readonly allowsOutsideLinks: boolean
+  readonly destination?: Destination
+}
+
+/** For a directory that an archive has files in, but no entry for. */
+const unlisted = { mode: 0o755, uid: 0, gid: 0 }
+
 /** @throws {Refusal}, and what `readTar` throws */
 export async function* changesOfTar(
   archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   picture: Picture,
-  { allowsOutsideLinks }: { readonly allowsOutsideLinks: boolean },
+  { allowsOutsideLinks, destination = { isSent: false } }: ImportRules,
 ): AsyncGenerator<Change> {
+  const seenPath = seenPathOf(destination)
   const directories = new Set<string>()
   const links = new Map<string, string>()
   function* parents(path: string, of: Entry): Generator<Change> {
@@ -21,12 +42,13 @@ export async function* changesOfTar(
       throw new Refusal(`${shownPath(of.path)} lies behind the link ${shownPath(path)}, and may lead outside its directory`)
     yield* parents(parentOf(path), of)
     directories.add(path)
-    yield* picture.enter({ ...of, path, type: 'directory', mode: 0o755, uid: 0, gid: 0, sizeBytes: 0, link: '', isSparse: false })
+    const { mode, uid, gid } = (isAtOrBelow(path, seenPath) && destination.top) || unlisted
+    yield* picture.enter({ ...of, path, type: 'directory', mode, uid, gid, sizeBytes: 0, link: '', isSparse: false })
   }
-  let totalBytes = 0
-  for await (const read of readTar(archive)) {
-    const entry = entryOf(read)
+  let [totalBytes, hasFiles] = [0, false]
+  for await (const { entry, read } of laidOut(itemsOf(archive), destination)) {
     const { path, type, link } = entry
+    hasFiles ||= isAtOrBelow(path, seenPath) && (path !== seenPath || type === 'file')
     yield* parents(parentOf(path), entry)
     if (type !== 'directory' && (path === '0' || directories.has(path)))
       throw new Refusal(`${shownPath(path)} is both a directory and a ${type}`)
@@ -40,13 +62,19 @@ export async function* changesOfTar(
     for await (const [at, bytes] of blocksOf(read, entry.sizeBytes)) yield* picture.block(at, bytes)
     totalBytes += read.sizeBytes
   }
-  if (directories.size === 0) throw new Refusal('the archive is empty')
-  const [outside] = allowsOutsideLinks ? [] : [...links].filter(([path]) => leadsOutside(path, links))
+  // A rebuild also imports the exports of empty volumes.
+  const wouldEmpty = !hasFiles && (destination.top?.holds ?? 'nothing') !== 'nothing'
+  if (directories.size === 0 || wouldEmpty) throw new Refusal('the archive is empty')
+  const [outside] = allowsOutsideLinks ? [] : [...links].filter(([path]) => leadsOutside(path, links, seenPath))
   if (outside !== undefined) {
     const [path, link] = [shownPath(outside[0]), shownPath(outside[1])]
     throw new Refusal(`the link ${path} leads outside its directory, to ${link}; remove it, or accept it with --outside-links`)
   }
   yield* picture.end(totalBytes)
+}
+
+async function* itemsOf(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) {
+  for await (const read of readTar(verified(archive))) yield { entry: entryOf(read), read }
 }
 
 function entryOf({ path, type, link, mode, uid, gid, modifiedMs, sizeBytes, sparse, isPipe }: ReadEntry): Entry {
@@ -74,7 +102,7 @@ function insidePath(path: string): string {
 }
 
 /** Follows the archive's other links too, as the kernel will. A loop leads nowhere. */
-function leadsOutside(path: string, links: ReadonlyMap<string, string>): boolean {
+function leadsOutside(path: string, links: ReadonlyMap<string, string>, top: string): boolean {
   const ahead = path.split('/').slice(1).reverse()
   let at = '0'
   for (let followed = 0; ahead.length > 0 && followed <= linksFollowedMax; ) {
@@ -82,7 +110,7 @@ function leadsOutside(path: string, links: ReadonlyMap<string, string>): boolean
     if (name === '' || name === '.') continue
     const next = name === '..' ? parentOf(at) : `${at}/${name}`
     const link = links.get(next)
-    if (next === '' || link?.startsWith('/')) return true
+    if (!isAtOrBelow(next, top) || link?.startsWith('/')) return true
     if (link === undefined) at = next
     else {
       ahead.push(...link.slice(0, pathBytesMax).split('/').reverse())

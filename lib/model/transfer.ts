@@ -59,6 +59,8 @@ export interface Transfer extends TransferPlan, InNamespace {
   readonly totalBytes: number
   /** Why it waits or has failed. */
   readonly reason: string
+  /** What the tasks see, and the last pass has left out. */
+  readonly omissions?: readonly string[]
   /** While `starting`: the id of a task that has failed on the target. */
   readonly failedTask?: string
   readonly startedAtMs: number

@@ -98,6 +98,21 @@ export function imagePathsOf(declared: readonly string[], mounts: readonly Mount
   return [...new Set(declared.map((path) => posix.resolve('/', path)))].filter((path) => !covered.has(path))
 }
 
+/** The innermost mount that holds a path of the container, if that mount keeps what tasks write. */
+export function mountAround(path: string, mounts: readonly Mount[] = []): Mount | undefined {
+  const around = mounts.filter(({ target }) => path.startsWith(`${posix.resolve(target)}/`))
+  const [mount] = around.sort((a, b) => posix.resolve(b.target).length - posix.resolve(a.target).length)
+  return mount?.type !== 'tmpfs' && mount?.source !== undefined && mount.readOnly !== true ? mount : undefined
+}
+
+/** Undefined unless one of the image's VOLUME paths lies inside a mount, which then seems to hold its data. */
+export function innerWords(paths: readonly string[], mounts: readonly Mount[] | undefined): string | undefined {
+  const inner = paths.filter((path) => mountAround(path, mounts) !== undefined)
+  return inner.length === 0
+    ? undefined
+    : unboundWords(inner, 'is no part of the mount around it, and is deleted with the service')
+}
+
 function isPlainAnonymous(mount: Mount): boolean {
   return mount.type === 'volume' && Object.keys(mount).every((key) => key === 'type' || key === 'target')
 }

@@ -2,39 +2,15 @@ import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
-import { type Change, changesIn, framesOf, mirrorBlockBytes, Refusal } from '../../lib/files/mirror/changes.js'
+import { maskOf } from '../../lib/files/mirror/attributes.js'
+import { mirrorBlockBytes, Refusal } from '../../lib/files/mirror/changes.js'
 import { Picture } from '../../lib/files/mirror/picture.js'
 import { Receiver } from '../../lib/files/mirror/receiver.js'
 import { send } from '../../lib/files/mirror/send.js'
 import { walk } from '../../lib/files/mirror/walk.js'
-import { tarOf } from '../../lib/files/mirror-to-tar.js'
 import { archiveEnd, headerOf, type TarEntry } from '../../lib/files/tar.js'
 import { changesOfTar } from '../../lib/files/tar-to-mirror.js'
-
-const stateOf = (root: string) =>
-  Array.from(walk([root]), ({ entry }) => ({
-    ...entry,
-    isSparse: false,
-    content: entry.type === 'file' ? fs.readFileSync(root + entry.path.slice(1), 'latin1') : '',
-  }))
-
-/** Resolves with the bytes that had changed. */
-async function pass(receiver: Receiver, changes: Iterable<Change> | AsyncIterable<Change>): Promise<number> {
-  let changedBytes = -1
-  for await (const change of receiver.receive(changesIn(framesOf(changes))))
-    if (change.type === 'end') changedBytes = change.changedBytes
-  return changedBytes
-}
-
-async function archiveOf(root: string): Promise<Buffer> {
-  const pieces: Buffer[] = []
-  for await (const change of tarOf(send([root], new Picture(), { withExtents: true }), new Uint8Array()))
-    if (change.type === 'data') pieces.push(change.bytes)
-  return Buffer.concat(pieces)
-}
-
-const imported = (root: string, archive: Buffer, allowsOutsideLinks = true) =>
-  pass(new Receiver([root]), changesOfTar([archive], new Picture(), { allowsOutsideLinks }))
+import { archiveOf, imported, pass, stateOf } from './trees.js'
 
 t.test('after any edits, a pass makes the trees equal, and so does an archive', async (t) => {
   for (let seed = 1; seed <= 8; seed++) {
@@ -117,4 +93,28 @@ t.test('what leads outside its directory is refused by name', async (t) => {
   for (const path of ['0/l/secret', '0/../secret', '0/l\u012fsecret', '1/secret'])
     await t.rejects(pass(new Receiver([`${dir}/to`]), [{ type: 'entry', entry: { ...entry, path } }]), Refusal)
   t.equal(fs.readFileSync(`${dir}/secret`, 'utf8'), 'kept')
+})
+
+t.test('a volume inside another is read and written as a part of it', async (t) => {
+  const dir = t.testdir({ from: { a: '1', data: { hidden: '' } }, inner: { rows: '2' }, to: {}, toInner: { old: '' } })
+  const receiver = new Receiver([`${dir}/to`], new Map([['0/data', `${dir}/toInner`]]))
+  await pass(
+    new Receiver([`${dir}/copy`]),
+    send([`${dir}/from`], new Picture(), { grafts: new Map([['0/data', `${dir}/inner`]]) }),
+  )
+  t.same(fs.readdirSync(`${dir}/copy/data`), ['rows'])
+  await pass(receiver, send([`${dir}/copy`], await Picture.of(receiver.inventory())))
+  t.same([fs.readdirSync(`${dir}/to`), stateOf(`${dir}/toInner`)], [['a'], stateOf(`${dir}/inner`)])
+})
+
+t.test('nobody gains a right when an ACL is left out', async (t) => {
+  const table = [
+    ['user::rw-,user:33:rw-,group::---,mask::rw-,other::---', 0o660, 0o600],
+    ['user::rw-,user:33:rw-,group::r--,mask::rw-,other::r--', 0o664, 0o644],
+    ['user::rw-,user:33:---,group::r--,mask::r--,other::r--', 0o644, 0o600],
+    ['user::rw-,group::r--,group:9:---,mask::r--,other::r--', 0o644, 0o640],
+    ['user::rw-,user:33:rw-\t#effective:---,group::r--,mask::---,other::r--', 0o604, 0o600],
+    ['user::rwx,group::r-x,other::r-x,default:user:33:---,default:group::---', 0o2755, 0o2755],
+  ] as const
+  for (const [acl, mode, kept] of table) t.equal(mode & maskOf(acl), kept, acl)
 })

@@ -10,6 +10,8 @@ const lab = await enterLab()
 const [near, far] = await Promise.all([lab.startEngine(), lab.addMachine().startEngine({ diskBytes: 96 * 1024 ** 2 })])
 await near.importBusybox()
 for await (const _ of await far.docker.loadImage(await near.docker.getImage('busybox').get()));
+await near.importBusybox('store:1', { changes: ['VOLUME /lib/db/data'] })
+for await (const _ of await far.docker.loadImage(await near.docker.getImage('store:1').get()));
 const dir = lab.dir()
 const manager = await createPeer({
   name: 'm',
@@ -94,6 +96,23 @@ t.test('an import takes the output of a program that ends at once, and reports a
   t.equal(readFileSync(`${pathOf(near, 'small')}/f`, 'utf8'), 'small')
   await t.rejects(volumes.import('small', createReadStream(`${source}/none`), { force: true }), /ENOENT/)
   for (const { id } of (await volumes.copies()).items) await volumes.discard(id)
+})
+
+const needsAcls = { skip: !existsSync('/usr/bin/setfacl') && 'setfacl is not installed' }
+
+t.test("a move takes the image's VOLUME inside a mount along, and names the ACLs that it leaves out", needsAcls, async (t) => {
+  const mounts = [{ type: 'volume', source: 'outer', target: '/lib/db' } as const]
+  const command = ['sh', '-c', 'cd /lib/db; echo start >> data/rows; cp data/rows seen; exec sleep 1000']
+  const seenOn = (engine: TestEngine): string => sh('cat seen 2>&1 || true', pathOf(engine, 'outer'))
+  await nodes.pause('w')
+  await services.create({ ...db, name: 'store', task: { image: 'store:1', command, stopGraceMs: 0, mounts } }, wait)
+  await nodes.activate('w')
+  await eventually('it has written', async () => seenOn(near) === 'start\n')
+  sh('umask 77; touch é.pdf; setfacl -m u:33:rw é.pdf', pathOf(near, 'outer'))
+  t.match(await volumes.move('outer', 'w', wait), { omissions: [/ACLs or extended attributes of "\.\/é\.pdf" are not kept/] })
+  await eventually('it goes on with its rows', async () => seenOn(far) === 'start\nstart\n')
+  t.equal(sh('stat -c %a é.pdf', pathOf(far, 'outer')), '600\n')
+  await services.remove('store')
 })
 
 t.test('a directory that both nodes see is not moved', async (t) => {

@@ -8,6 +8,7 @@ import type { SpareCopy, TransferCall, VolumeTransfer } from '../../contract/tra
 import type { Volumes } from '../../contract/volumes.js'
 import { invalidOption } from '../../model/options.js'
 import { ageText } from '../../model/transfer.js'
+import { refuseTerminal, writeBytes } from '../byte-output.js'
 import { type Act, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print.js'
@@ -147,20 +148,16 @@ async function exportArchive(
   { output = given ?? '-', copy, live = false }: Flags,
 ) {
   const { world, signal } = session
-  if (output === '-' && world.stdout.isTTY)
-    throw invalidOption('output', 'pipe the archive to a program, or name a file', undefined)
+  if (output === '-') refuseTerminal(world, 'archive')
   const { volumes } = await session.cluster()
   const file = resolve(world.cwd, output)
   let sizeBytes = 0
   {
     using progress = new TransferProgress(session)
-    const o = { signal, live, ...(copy && { copy }), onProgress: progress.onProgress, onBytes: progress.onBytes }
+    const { onProgress, onBytes, onWarning } = progress
+    const o = { signal, live, ...(copy && { copy }), onProgress, onBytes, onWarning }
     if (output !== '-') sizeBytes = await volumes.exportFile(name, file, o)
-    else
-      for await (const piece of volumes.export(name, o)) {
-        world.stdout.write(piece)
-        await world.stdout.ready()
-      }
+    else await writeBytes(world, volumes.export(name, o))
   }
   if (output !== '-') session.output.value({ file, sizeBytes }, `✔ ${file}: ${memory(sizeBytes)}`, file)
   return exitCodes.done

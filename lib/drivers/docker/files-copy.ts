@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { isSame, type Listing, pathsToLookAt, planMerge, type Shape } from '../../files/merge.js'
-import { parentOf, readSent, rootName, shownPath } from '../../files/sent-archive.js'
+import { parentOf, readSent, rootName, shownPath, stateFile } from '../../files/sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from '../../files/tar.js'
 import { type ReadEntry, readTar } from '../../files/tar-reader.js'
 import { filesLimits } from '../../model/files.js'
@@ -170,10 +170,6 @@ async function writeState(place: CopyPlace, state: CopyState): Promise<void> {
   const data = Buffer.from(JSON.stringify(state))
   const header = headerOf({ path: stateFile(state.serial), type: 'file', mode: 0o600, sizeBytes: data.length, modifiedMs: 0 })
   await put(place, [header, data, paddingOf(data.length)])
-}
-
-function stateFile(serial: number): string {
-  return `sent-${serial % 2}.json`
 }
 
 /** Undefined for a file whose write was cut off. */

@@ -116,7 +116,10 @@ export class DockerStore implements EngineStore {
 
   readonly data: NonNullable<EngineStore['data']> = async () => ({
     ...(await this.#driver().transfers()).calls,
-    fetchImage: ({ task, spec }, signal) => this.ensureImage({ id: task, spec }, signal).then(() => null),
+    fetchImage: async ({ task, spec, withVolumes }, signal) => {
+      const { info } = await this.ensureImage({ id: task, spec }, signal)
+      return withVolumes ? Object.keys(info.Config?.Volumes ?? {}) : null
+    },
   })
 
   constructor(driver: () => StoreDriver, helpers: CredentialHelpers = {}) {

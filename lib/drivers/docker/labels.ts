@@ -35,3 +35,6 @@ export const volumeLabel = {
   /** The anonymous volume that has the data. Containers of release 0.4.0 have such volumes, and no label can be added to them. */
   standsFor: 'skein.slot.volume',
 } as const
+
+/** Stands for the service's name on the containers that copy data. */
+export const moverService = 'skein-mover'

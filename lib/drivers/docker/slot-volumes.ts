@@ -9,7 +9,7 @@ import { type Scoped, scopeOf } from '../../model/scope.js'
 import type { Assigned } from '../driver.js'
 import type { SlotVolume } from '../engine-store.js'
 import type { Engine } from './engine.js'
-import { label, namespaceLabels, volumeLabel } from './labels.js'
+import { label, moverService, namespaceLabels, volumeLabel } from './labels.js'
 import { isAnonymous, type ListedVolume, readVolumes, removeVolume } from './volume-mounts.js'
 
 /** A volume of a container, at one of its image's VOLUME paths. */
@@ -61,6 +61,12 @@ function newVolume(task: string, { cluster, node, slot, ...owner }: SlotOwner, p
   return { path, name, source: name, labels: { ...labels, ...namespaceLabels(owner) } }
 }
 
+/** The running containers, without the movers. A mover that copies a slot's volume does not take it from the slot's next task. */
+export async function possibleUsers(engine: Engine, signal?: AbortSignal): Promise<readonly Dockerode.ContainerInfo[]> {
+  const running = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { signal })
+  return running.filter(({ Labels }) => !Labels?.[label.task]?.startsWith(moverService))
+}
+
 export function isMountedIn(containers: readonly Running[], volume: string): boolean {
   return containers.some(({ Mounts }) => Mounts?.some(({ Name }) => Name === volume))
 }
@@ -102,7 +108,7 @@ export async function adoptVolumes(
 
 /** After a start-first exchange, the slot keeps the volumes of the container that still runs. */
 export async function dropSuperseded(engine: Engine, held: readonly HeldVolume[]): Promise<void> {
-  const running = await engine.read<Running[]>('/containers/json')
+  const running = await possibleUsers(engine)
   const all = (await readVolumes(engine, [volumeLabel.slot])).map(heldOf)
   for (const { name, source, path, labels } of held) {
     const others = all.filter((other) => other.path === path && other.labels[volumeLabel.slot] === labels[volumeLabel.slot])
@@ -115,6 +121,6 @@ export async function listSlotVolumes(engine: Engine, cluster: string, signal: A
   const volumes = await readVolumes(engine, [volumeLabel.slot, `${volumeLabel.cluster}=${cluster}`], signal)
   return volumes.flatMap(({ Name, Labels }) => {
     const [, service, slot] = /^(\w+)\.(\d+)$/.exec(Labels[volumeLabel.slot] ?? '') ?? []
-    return service === undefined ? [] : [{ name: Name, service, slot: Number(slot) }]
+    return service === undefined ? [] : [{ name: Name, service, slot: Number(slot), path: Labels[volumeLabel.path] ?? '' }]
   })
 }

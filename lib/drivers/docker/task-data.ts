@@ -20,6 +20,7 @@ import {
   type HeldVolume,
   isMountedIn,
   mountOf,
+  possibleUsers,
   type SlotOwner,
   volumesOfSlot,
 } from './slot-volumes.js'
@@ -138,7 +139,7 @@ export class TaskData {
   }
 
   #running(signal: AbortSignal): Promise<readonly Dockerode.ContainerInfo[]> {
-    return this.#parts.engine.read('/containers/json', { signal })
+    return possibleUsers(this.#parts.engine, signal)
   }
 
   #isLeftover({ Names, Labels }: Dockerode.ContainerInfo): boolean {

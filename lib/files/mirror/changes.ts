@@ -25,7 +25,24 @@ export interface Entry {
   readonly isSparse: boolean
 }
 
+/** The top of the data that an import replaces. */
+export interface Top extends Pick<Entry, 'mode' | 'uid' | 'gid'> {
+  readonly holds: 'nothing' | 'files' | 'one-file'
+}
+
+/** What the archive of an import has to fit. */
+export interface Destination {
+  /** The volume holds sent files, of which tasks see one folder. */
+  readonly isSent: boolean
+  /** Absent if the data is missing, or its node does not say. */
+  readonly top?: Top | undefined
+}
+
 export type Change =
+  /** Precedes the inventory of an upload. */
+  | ({ readonly type: 'destination' } & Destination)
+  /** Says what the pass leaves out. */
+  | { readonly type: 'warning'; readonly text: string }
   /** Begins an inventory. The digests that follow depend on the key. */
   | { readonly type: 'key'; readonly key: string }
   | { readonly type: 'digests'; readonly blocks: readonly (readonly [index: number, digest: string])[] }
@@ -120,6 +137,10 @@ export function isZero(bytes: Buffer): boolean {
 
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')))
+}
+
+export function isAtOrBelow(path: string, top: string): boolean {
+  return path === top || path.startsWith(`${top}/`)
 }
 
 /** A path for messages. */

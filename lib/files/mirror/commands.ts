@@ -1,5 +1,6 @@
 /** What a peer may ask of a mover, and where the mover's program lies. */
 import { fileURLToPath } from 'node:url'
+import type { Top } from './changes.js'
 import type { SendOptions } from './send.js'
 
 export type MoverCommand =
@@ -19,6 +20,7 @@ export interface RootLook {
   readonly state: 'missing' | 'empty' | 'data'
   /** Equal on two nodes that see the same directory. */
   readonly identity: string
+  readonly top?: Top
 }
 
 /** A command is one line of JSON, padded to this length. */

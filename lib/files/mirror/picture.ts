@@ -1,6 +1,6 @@
 /** What a sender knows of the receiver's files. It turns the sender's files into the changes that the receiver lacks. No I/O. */
 import { createCipheriv, randomBytes } from 'node:crypto'
-import { type Change, type Entry, isZero, mirrorBlockBytes } from './changes.js'
+import { type Change, type Destination, type Entry, isZero, mirrorBlockBytes } from './changes.js'
 
 interface Known {
   readonly entry: Entry
@@ -26,6 +26,8 @@ export function digestOf(key: Buffer, block: Buffer): string | undefined {
 }
 
 export class Picture {
+  /** Of an upload, if the leader has said it. */
+  destination: Destination | undefined
   readonly #known = new Map<string, Known>()
   #key = randomBytes(16)
   #pass = 1
@@ -37,6 +39,7 @@ export class Picture {
     const picture = new Picture()
     let digests = new Map<number, string>()
     for await (const change of inventory) {
+      if (change.type === 'destination') picture.destination = change
       if (change.type === 'key') picture.#key = Buffer.from(change.key, 'hex')
       if (change.type === 'digests') for (const [index, digest] of change.blocks) digests.set(index, digest)
       if (change.type !== 'entry') continue

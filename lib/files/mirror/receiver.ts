@@ -3,10 +3,10 @@ import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
-import { type Change, type Entry, mirrorBlockBytes, parentOf, Refusal, shownPath } from './changes.js'
+import { type Change, type Entry, isAtOrBelow, mirrorBlockBytes, parentOf, Refusal, shownPath } from './changes.js'
 import { Disk, lstatIn, removeTree } from './disk.js'
 import { digestOf } from './picture.js'
-import { bytesOf, walk } from './walk.js'
+import { bytesOf, type Grafts, walk } from './walk.js'
 
 const { O_RDWR, O_CREAT, O_NOFOLLOW } = fs.constants
 const pageBytes = 4_096
@@ -14,6 +14,7 @@ const digestsAtOnce = 1_024
 
 export class Receiver {
   readonly #roots: readonly string[]
+  readonly #grafts: Grafts
   readonly #disk: Disk
   /** Paths that are real directories, as are all their parents. */
   readonly #directories = new Set<string>()
@@ -23,9 +24,11 @@ export class Receiver {
   /** What the roots held at the inventory, or at the end of the last pass. */
   #heldBytes = 0
 
-  constructor(roots: readonly string[]) {
+  constructor(roots: readonly string[], grafts: Grafts = new Map()) {
     this.#roots = roots
-    this.#disk = new Disk(roots)
+    // The innermost graft comes first.
+    this.#grafts = new Map([...grafts].sort(([a], [b]) => b.length - a.length))
+    this.#disk = new Disk([...roots, ...grafts.values()])
   }
 
   /** An earlier receiver may have died before its sync, so everything that is listed counts as unsynced. */
@@ -33,7 +36,7 @@ export class Receiver {
     const key = randomBytes(16)
     yield { type: 'key', key: key.toString('hex') }
     this.#heldBytes = 0
-    for (const { entry, usedBytes, blocks } of walk(this.#roots)) {
+    for (const { entry, usedBytes, blocks } of walk(this.#roots, this.#grafts)) {
       this.#touch(entry.path)
       this.#heldBytes += usedBytes
       yield { type: 'entry', entry }
@@ -48,7 +51,7 @@ export class Receiver {
     yield { type: 'end', totalBytes: this.#heldBytes, changedBytes: 0 }
   }
 
-  /** Yields the sender's progress, and its `end` once everything is on the disk. @throws {Refusal} */
+  /** Yields the sender's progress and warnings, and its `end` once everything is on the disk. @throws {Refusal} */
   async *receive(changes: AsyncIterable<Change> | Iterable<Change>, bytesMax = Number.POSITIVE_INFINITY): AsyncGenerator<Change> {
     let end: Extract<Change, { type: 'end' }> | undefined
     let [writtenBytes, isFirst] = [0, true]
@@ -58,6 +61,7 @@ export class Receiver {
         else if (change.type === 'data') writtenBytes += this.#write(change.at, change.bytes)
         else if (change.type === 'remove') this.#remove(change.path)
         else if (change.type === 'end') end = change
+        else if (change.type === 'warning') yield change
         else if (change.type === 'progress') {
           if (isFirst) this.#disk.demand(change.totalBytes - this.#heldBytes)
           isFirst = false
@@ -157,6 +161,7 @@ export class Receiver {
     const real = this.#real(path)
     if (lstatIn(real)?.isDirectory()) this.#directories.clear()
     removeTree(real)
+    for (const [at, graft] of this.#grafts) if (isAtOrBelow(at, path)) removeTree(graft)
     this.#disk.forget(real)
     this.#disk.touched(dirname(real))
   }
@@ -188,6 +193,7 @@ export class Receiver {
     // Encoding would cut a character above 255 to one byte, which may be a slash.
     if (root === undefined || /[\0\u0100-\uffff]/.test(path) || names.some((name) => ['', '.', '..'].includes(name)))
       throw leadsOutside(path)
+    for (const [at, graft] of this.#grafts) if (isAtOrBelow(path, at)) return graft + path.slice(at.length)
     return [Buffer.from(root).toString('latin1'), ...names].join('/')
   }
 }

@@ -1,14 +1,20 @@
 /** One pass over the sender's files. */
 import { type BigIntStats, existsSync, statfsSync } from 'node:fs'
+import type { Attributes } from './attributes.js'
 import { type Change, type Extent, isZero, Refusal } from './changes.js'
 import type { Picture } from './picture.js'
-import { type Found, syncFileSystem, walk } from './walk.js'
+import { type Found, type Grafts, syncFileSystem, walk } from './walk.js'
 
 export interface SendOptions {
   /** Another pass may follow, so this pass prepares to skip what does not change. */
   readonly isEarly?: boolean
   /** A sparse file's entry lists its extents, which an archive needs before the data. */
   readonly withExtents?: boolean
+}
+
+interface Source {
+  readonly grafts?: Grafts
+  readonly attributes?: Attributes
 }
 
 /** ext4, XFS and Btrfs. They change a file's ctime at the first write to a mapped page after a sync. tmpfs never does. */
@@ -18,20 +24,25 @@ const coarseMs = 2_000
 const progressEveryMs = 250
 
 /** @throws {Refusal} */
-export function* send(roots: readonly string[], picture: Picture, { isEarly, withExtents }: SendOptions = {}): Generator<Change> {
+export function* send(roots: readonly string[], picture: Picture, options: SendOptions & Source = {}): Generator<Change> {
+  const { isEarly, withExtents, grafts, attributes } = options
   if (!roots.every((root) => existsSync(root))) throw new Refusal('the data is missing')
   let totalBytes = 0
-  if (isEarly || withExtents) for (const { usedBytes } of walk(roots)) totalBytes += usedBytes
+  if (isEarly || withExtents) for (const { usedBytes } of walk(roots, grafts)) totalBytes += usedBytes
   const settledBeforeMs = Date.now() - coarseMs
-  const isTruthful = isEarly && roots.every((root) => truthfulSystems.has(statfsSync(root).type) && syncFileSystem(root))
+  const isTruthful =
+    isEarly &&
+    [...roots, ...(grafts?.values() ?? [])].every((root) => truthfulSystems.has(statfsSync(root).type) && syncFileSystem(root))
   let [doneBytes, reportAtMs] = [0, 0]
   const progress = (moreBytes: number): readonly Change[] => {
     if (performance.now() < reportAtMs) return []
     reportAtMs = performance.now() + progressEveryMs
     return [{ type: 'progress', doneBytes: Math.round(doneBytes + moreBytes), totalBytes }]
   }
-  for (const found of walk(roots)) {
-    const { entry, stats, usedBytes } = found
+  for (const found of walk(roots, grafts)) {
+    const { stats, usedBytes } = found
+    const mask = attributes?.masks.get(found.entry.path)
+    const entry = mask === undefined ? found.entry : { ...found.entry, mode: found.entry.mode & mask }
     yield* progress(0)
     const signature = entry.type === 'file' ? signatureOf(stats) : undefined
     if (!picture.isUnchanged(entry, signature)) {
@@ -45,6 +56,7 @@ export function* send(roots: readonly string[], picture: Picture, { isEarly, wit
     }
     doneBytes += usedBytes
   }
+  if (attributes?.warning !== undefined) yield { type: 'warning', text: attributes.warning }
   yield* picture.end(doneBytes)
 }
 

@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { chmodSync, lstatSync, readdirSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream/promises'
+import { type Attributes, findAttributes } from './attributes.js'
 import { type Change, changesIn, frameOf, framesOf, Refusal } from './changes.js'
 import { commandBytes, type MoverCommand, type RootLook } from './commands.js'
 import { removeTree } from './disk.js'
@@ -18,7 +19,9 @@ const [socketPath = '', ...roots] = process.argv.slice(2)
 /** A checkout or a new file system brings these into a directory that has no data. */
 const placeholders = new Set(['.gitkeep', '.gitignore', '.keep', 'lost+found'])
 const end: Change = { type: 'end', totalBytes: 0, changedBytes: 0 }
-const receiver = new Receiver(roots)
+const grafts = new Map(JSON.parse(process.env.GRAFTS ?? '[]') as readonly [string, string][])
+const receiver = new Receiver(roots, grafts)
+let attributes: Attributes | undefined
 let picture = new Picture()
 let turn: Promise<unknown> = Promise.resolve()
 // The peer may die before it connects.
@@ -58,7 +61,12 @@ async function* answer(command: MoverCommand, socket: Socket): AsyncGenerator<Bu
 async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): AsyncGenerator<Change> {
   if (command.type === 'list') return yield* receiver.inventory()
   if (command.type === 'receive') return yield* receiver.receive(input, command.bytesMax)
-  if (command.type === 'send') return yield* send(roots, picture, command)
+  if (command.type === 'send') {
+    // Tasks wait for the last pass. It does not repeat a search that has just found nothing.
+    if (command.isEarly || attributes === undefined || attributes.masks.size > 0)
+      attributes = await findAttributes([...roots.map((root, index) => [String(index), root] as const), ...grafts])
+    return yield* send(roots, picture, { ...command, grafts, attributes })
+  }
   if (command.type === 'learn') picture = await Picture.of(input)
   if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(lookAt))) }
   if (command.type === 'clear') {
@@ -73,5 +81,7 @@ function lookAt(root: string): RootLook {
   const stats = lstatSync(root, { bigint: true, throwIfNoEntry: false })
   if (stats === undefined) return { state: 'missing', identity: '' }
   const isEmpty = stats.isDirectory() && readdirSync(root).every((name) => placeholders.has(name))
-  return { state: isEmpty ? 'empty' : 'data', identity: `${stats.ino} ${stats.ctimeNs}` }
+  const holds = isEmpty ? 'nothing' : stats.isDirectory() ? 'files' : 'one-file'
+  const top = { holds, mode: Number(stats.mode) & 0o7777, uid: Number(stats.uid), gid: Number(stats.gid) } as const
+  return { state: isEmpty ? 'empty' : 'data', identity: `${stats.ino} ${stats.ctimeNs}`, top }
 }

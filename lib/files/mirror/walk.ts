@@ -11,7 +11,7 @@ import {
   readlinkSync,
   readSync,
 } from 'node:fs'
-import { type Entry, mirrorBlockBytes, Refusal, shownPath } from './changes.js'
+import { type Entry, mirrorBlockBytes, parentOf, Refusal, shownPath } from './changes.js'
 
 export interface Found {
   readonly entry: Entry
@@ -22,6 +22,9 @@ export interface Found {
   blocks(): Iterable<readonly [at: number, bytes: Buffer]>
 }
 
+/** By path, the directories that stand in for a part of a tree, as a volume does that is mounted inside another. */
+export type Grafts = ReadonlyMap<string, string>
+
 const { O_RDONLY, O_NOFOLLOW, O_DIRECTORY, O_NONBLOCK } = constants
 const buffer = Buffer.allocUnsafe(mirrorBlockBytes)
 
@@ -30,16 +33,17 @@ export function bytesOf(path: string): Buffer {
 }
 
 /** Parents first, names in order. Missing roots and sockets are left out. @throws {Refusal} */
-export function* walk(roots: readonly string[]): Generator<Found> {
+export function* walk(roots: readonly string[], grafts: Grafts = new Map()): Generator<Found> {
   for (const [index, root] of roots.entries()) {
     const stats = lstatSync(root, { bigint: true, throwIfNoEntry: false })
     if (stats?.isSymbolicLink())
       throw new Refusal('the path is a symbolic link, which leads outside its directory; mount what it leads to')
-    if (stats !== undefined) yield* visit(Buffer.from(root), String(index), { device: stats.dev, linked: new Map() })
+    if (stats !== undefined) yield* visit(Buffer.from(root), String(index), { device: stats.dev, linked: new Map(), grafts })
   }
 }
 
 interface Tree {
+  readonly grafts: Grafts
   readonly device: bigint
   /** The first path of each inode that has several. */
   readonly linked: Map<bigint, string>
@@ -61,8 +65,13 @@ function* visit(at: Buffer, path: string, tree: Tree): Generator<Found> {
   try {
     // Node has no openat(2). A name below the descriptor's path does the same.
     const opened = process.platform === 'linux' ? `/proc/self/fd/${fd}` : at.toString('latin1')
-    for (const name of unlessGone(() => readdirSync(bytesOf(opened), 'latin1'))?.sort() ?? [])
-      yield* visit(bytesOf(`${opened}/${name}`), `${path}/${name}`, tree)
+    const grafted = [...tree.grafts.keys()].filter((each) => parentOf(each) === path).map((each) => each.slice(path.length + 1))
+    const own = unlessGone(() => readdirSync(bytesOf(opened), 'latin1')) ?? []
+    for (const name of own.concat(grafted.filter((each) => !own.includes(each))).sort()) {
+      const graft = tree.grafts.get(`${path}/${name}`)
+      const inner = graft === undefined ? tree : { ...tree, device: lstatSync(graft, { bigint: true }).dev }
+      yield* visit(bytesOf(graft ?? `${opened}/${name}`), `${path}/${name}`, inner)
+    }
   } finally {
     closeSync(fd)
   }

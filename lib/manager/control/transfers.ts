@@ -5,6 +5,7 @@ import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { homeOf as namespaceOfCaller } from '../../contract/principal.js'
 import type { SpareCopy, transferVerbs, VolumeTransfer } from '../../contract/transfers.js'
+import { frameOf } from '../../files/mirror/changes.js'
 import { volumeNameForm } from '../../model/mount.js'
 import { inNamespace, type Sight, sees } from '../../model/namespace.js'
 import { isTerminal } from '../../model/task.js'
@@ -20,6 +21,7 @@ import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { faultOfData, movePlan, refusal, restorePlan, returnPlan, sameNamespace, senderOf } from '../volumes/begin.js'
 import { bytesLeftIn, holdsCopy, placesOf } from '../volumes/places.js'
+import { destinationOf, seenPlaces } from '../volumes/seen-data.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { bindingNamed } from './volumes.js'
@@ -174,8 +176,10 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
       if (place === undefined || fault !== undefined)
         throw refusal(fault ?? `the ${dataWords(name)} lies in another directory of the copy; export that`)
       const [id, stillness] = [randomUUID(), spare === undefined && !live ? 'stopped' : 'running'] as const
+      const { places, warnings } = await seenPlaces(world, { node, names: [name] }, [place], context.signal)
+      for (const text of warnings) yield frameOf({ type: 'warning', text })
       try {
-        const offer = await engines.ask(node, 'offerPass', { id, places: [place], pass: 0, stillness }, askWithinMs)
+        const offer = await engines.ask(node, 'offerPass', { id, places, pass: 0, stillness }, askWithinMs)
         yield* bulk.read(offer, { pass: 0, have }, context.signal ?? never)
       } finally {
         await engines.ask(node, 'endData', { id }, askWithinMs).catch(() => undefined) // the node ends an idle session by itself
@@ -198,6 +202,7 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
     async *'volumes.inventory'({ id }, context) {
       const { spare, offer } = openUpload(context, id)
       await engines.ask(spare.node, 'endData', { id }, askWithinMs)
+      yield frameOf({ type: 'destination', ...(await destinationOf(world, spare.names[0] ?? '')) })
       yield* bulk.read(await offer(), null, context.signal ?? never)
     },
     'volumes.feed': ({ id, offset, data }, context) =>
@@ -253,6 +258,7 @@ function shown(view: View, transfer: Transfer): VolumeTransfer {
     from: from.nodeName,
     to: to.nodeName,
     ...state,
+    ...(transfer.omissions?.length && { omissions: transfer.omissions }),
     ...(transfer.scheduledAtMs !== undefined && { isScheduled: true }),
     startedAt: new Date(startedAtMs),
   }

@@ -3,11 +3,22 @@
 import { SkeinError } from '../../base/errors.js'
 import type { Volume, VolumeCopy, volumeVerbs } from '../../contract/volumes.js'
 import { engineDriverOf } from '../../model/driver-status.js'
+import { copyNameOf, copyPathOf } from '../../model/files.js'
 import { volumeNameForm } from '../../model/mount.js'
 import { inNamespace, namespaceOf, type Sight, sees } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import { isTerminal } from '../../model/task.js'
-import { dataOf, dataWords, isPath, namedSourceOf, scopedData, sourceOf, unscopedData, volumesOf } from '../../model/volume.js'
+import {
+  dataOf,
+  dataWords,
+  isPath,
+  namedSourceOf,
+  scopedData,
+  shellName,
+  sourceOf,
+  unscopedData,
+  volumesOf,
+} from '../../model/volume.js'
 import type { Op } from '../../store/command.js'
 import { findNode } from '../../store/index.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
@@ -43,6 +54,10 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       once(context, async () => {
         const volume = await findVolume(world, bindingNamed(view(), context, given))
         const { name } = volume
+        if (isRelative(given)) {
+          const words = `${given} may be another stack's folder; to remove it, give its full name ${shellName(name)}`
+          throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: [unscopedData(name)] })
+        }
         refuseBusy(view(), [name])
         const isReached = !(await isLost(world, volume))
         // What a move has kept may be all that is left of a lost volume.
@@ -104,15 +119,23 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
 export function bindingNamed(view: View, { namespace }: Sight, given: string): string {
   const name = scopedData(scopedIn(view, namespace), given)
   const isOwn = (each: string): boolean => namespaceOfData(view, each) === namespace
-  const isExact = !isPath(given) || view.volume(name) !== undefined
-  const bound = isExact
-    ? []
-    : [...view.volumes()].map((each) => each.name).filter((each) => namedSourceOf(each) === given && isOwn(each))
+  const isExact = !(isPath(given) || isRelative(given)) || view.volume(name) !== undefined
+  const bound = isExact ? [] : [...view.volumes()].map((each) => each.name).filter((each) => isCalled(each, given) && isOwn(each))
   if (!isOwn(bound[0] ?? name)) throw noSuchVolume(given, given)
   if (bound.length <= 1) return bound[0] ?? name
   const names = bound.map(unscopedData)
   const words = `${given} is bound for several slots; name one of ${names.slice(0, 10).join(', ')}`
   throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: names.slice(0, 10) })
+}
+
+function isRelative(given: string): boolean {
+  return /^\.\.?(?:\/|$)/.test(given)
+}
+
+/** A sent folder is also known by the path that its stack file gives. */
+function isCalled(binding: string, given: string): boolean {
+  const source = namedSourceOf(binding)
+  return source === (isRelative(given) ? copyPathOf(copyNameOf(source.split('/')[2] ?? '', given)) : given)
 }
 
 /** Until here a volume has the name of its binding. */

@@ -29,6 +29,11 @@ const digest = v.pipe(v.string(), v.regex(digestForm))
 const words = v.string()
 const saved = v.object({ digest, blobs: v.array(v.object({ digest, sizeBytes: count })) })
 const size = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const top = v.object({ holds: v.picklist(['nothing', 'files', 'one-file']), mode: size, uid: size, gid: size })
+const sentence = v.pipe(
+  words,
+  v.transform((text) => text.slice(0, 1_000)),
+)
 
 /** Workers are not trusted, and parts of their answers end up in specs. */
 const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
@@ -78,25 +83,18 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
       writers: v.array(v.pipe(words, v.maxLength(256))),
     }),
   ),
-  listSlotVolumes: v.array(v.object({ name: words, service: words, slot: v.number() })),
+  listSlotVolumes: v.array(v.object({ name: words, service: words, slot: v.number(), path: v.exactOptional(words) })),
   removeVolume: v.null(),
-  lookAtData: v.array(v.object({ state: v.picklist(['missing', 'empty', 'data']), identity: words })),
-  fetchImage: v.null(),
+  lookAtData: v.array(v.object({ state: v.picklist(['missing', 'empty', 'data']), identity: words, top: v.exactOptional(top) })),
+  fetchImage: v.nullable(v.array(words)),
   offerPass: offerSchema,
   startPass: v.null(),
   readPass: v.object({
     doneBytes: size,
     totalBytes: size,
     changedBytes: v.exactOptional(size),
-    failure: v.exactOptional(
-      v.object({
-        why: v.pipe(
-          words,
-          v.transform((why) => why.slice(0, 1_000)),
-        ),
-        isFinal: v.boolean(),
-      }),
-    ),
+    warning: v.exactOptional(sentence),
+    failure: v.exactOptional(v.object({ why: sentence, isFinal: v.boolean() })),
   }),
   offerUpload: offerSchema,
   endData: v.null(),

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import type { SlotVolume } from '../../drivers/engine-store.js'
 import { softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
-import { isPath, marksLevel, sourceOf, unseenMark } from '../../model/volume.js'
+import { isPath, marksLevel, mountAround, sourceOf, unseenMark } from '../../model/volume.js'
 import type { Change } from '../../store/changes.js'
 import type { Op } from '../../store/command.js'
 import { boundVolumesOfTask, hasMarks, homeOf } from '../../store/nouns/volume/queries.js'
@@ -18,10 +18,12 @@ const pauseMaxMs = 600_000
 const removeWithinMs = 60_000
 
 /** True if the volume's slot is gone. A restored service has no tasks at first, but its slots will come. Pure. */
-export function hasLostItsSlot(view: View, { service: id, slot }: SlotVolume): boolean {
+export function hasLostItsSlot(view: View, { service: id, slot, path }: SlotVolume): boolean {
   const service = view.service(id)
   const mode = service && view.spec(id, service.specVersion)?.mode
   if (service === undefined || mode === undefined) return true
+  // The user takes such a VOLUME for a part of the named volume, which outlasts its slot.
+  if (path !== undefined && mountAround(path, service.spec.task.mounts) !== undefined) return false
   // Below level 6 no slot is parked, so the autoscaler's service keeps all its data.
   if (service.autoscaled !== undefined || service.parked?.some((each) => each.slot === slot)) return false
   if (mode.isGlobal || [...view.tasksOfSlot(id, slot)].some(({ desired }) => desired !== 'remove')) return false

@@ -10,6 +10,7 @@ import { isTerminal, type Task } from '../../model/task.js'
 import {
   dataWaitWords,
   dataWords,
+  innerWords,
   isPath,
   sourceOf,
   unboundAction,
@@ -139,13 +140,16 @@ function explainOps(view: View, task: Task, why: string): readonly Op[] {
 function unboundOps(view: View, task: Task, node: Node, imagePaths: readonly string[]): readonly Op[] {
   const service = view.service(task.service)
   if (imagePaths.length === 0 || service === undefined || levelOf(view.cluster) < 3) return []
-  if (task.pinnedNode !== undefined || isOneOff(service.spec) || boundVolumesOfTask(view, task).length > 0) return []
+  if (isOneOff(service.spec)) return []
+  const isHeld = task.pinnedNode !== undefined || boundVolumesOfTask(view, task).length > 0
   const last = lastRunOf(view, task.service, task.slot)
   const hasMoved = last !== undefined && last.node !== node.id
   const isNewVersion = last === undefined || (last.specVersion !== task.specVersion && service.spec.mode?.job === undefined)
   if (!hasMoved && !(isNewVersion && task.slot === 1)) return []
   const left = view.node(last?.node ?? '')?.name ?? 'a removed node'
-  const detail = unboundWords(imagePaths, hasMoved ? `stayed on ${left} when the task moved to ${node.name}` : undefined)
+  const fate = hasMoved ? `stayed on ${left} when the task moved to ${node.name}` : undefined
+  const detail = isHeld ? innerWords(imagePaths, service.spec.task.mounts) : unboundWords(imagePaths, fate)
+  if (detail === undefined) return []
   return [
     {
       op: 'events.add',

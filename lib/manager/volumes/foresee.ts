@@ -4,14 +4,14 @@ import { driverOf } from '../../model/driver-abilities.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { Scoped } from '../../model/scope.js'
 import type { ServiceSpec } from '../../model/service.js'
-import { dataOf, imagePathsOf, unboundWords } from '../../model/volume.js'
+import { dataOf, imagePathsOf, innerWords, unboundWords } from '../../model/volume.js'
 import type { Engines } from '../engines/engines.js'
 
 /** The look-up only serves a warning, so it asks few engines and does not wait for a slow one. */
 const enginesAskedMax = 16
 const withinMs = 1_000
 
-/** Undefined if bound data holds the task on its node, or if no engine has the image yet. */
+/** Undefined if no engine has the image yet. If bound data holds the task on its node, only a VOLUME inside a mount is named. */
 export async function imageVolumeWarning(
   engines: Pick<Engines, 'nodes' | 'askAll'>,
   spec: ServiceSpec,
@@ -20,12 +20,14 @@ export async function imageVolumeWarning(
   const { image, mounts } = spec.task
   if (image === undefined) return undefined
   const { resolved } = resolveServiceSpec(spec)
-  if (resolved.mode.isGlobal || dataOf(resolved, 'new', 1).some(({ binds }) => binds)) return undefined
+  const isHeld = resolved.mode.isGlobal || dataOf(resolved, 'new', 1).some(({ binds }) => binds)
+  if (isHeld && mounts === undefined) return undefined
   const asked = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesAskedMax)
   const found = await engines.askAll(asked, 'findImage', { image, ...owner }, withinMs)
   const paths = imagePathsOf(
     found.flatMap(({ answer }) => answer.volumes ?? []),
     mounts,
   )
-  return paths.length === 0 ? undefined : `${spec.name}: ${unboundWords(paths)}`
+  const words = isHeld || paths.length === 0 ? innerWords(paths, mounts) : unboundWords(paths)
+  return words && `${spec.name}: ${words}`
 }

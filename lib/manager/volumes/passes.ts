@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
 import type { AskTask } from '../../contract/peers/task-access.js'
+import { levelOf } from '../../model/level.js'
 import { taskId } from '../../model/task.js'
 import type { Transfer } from '../../model/transfer.js'
 import { dataWords, isPath, unseenMark } from '../../model/volume.js'
@@ -13,6 +14,7 @@ import type { Store } from '../../store/store.js'
 import type { Engines } from '../engines/engines.js'
 import { faultOfData } from './begin.js'
 import { bytesLeftIn, receivedPlacesOf, sentPlacesOf } from './places.js'
+import { fetchWithinMs, seenPlaces } from './seen-data.js'
 import { mayBeSame } from './verdict.js'
 
 export interface PassWorld {
@@ -26,7 +28,8 @@ export interface PassWorld {
 export class Hopeless extends Error {}
 
 export const askWithinMs = 10_000
-const fetchWithinMs = 3_600_000
+/** The transfer's record is written at each report, and holds these texts. */
+const omissionsMax = 10
 
 export async function submitAll({ store }: PassWorld, ops: readonly Op[], signal: AbortSignal): Promise<void> {
   await store.submit(ops, { by: 'leader', signal })
@@ -78,24 +81,14 @@ export async function runPass(world: PassWorld, transfer: Transfer, signal: Abor
   const fault = kind === 'restore' ? undefined : await faultOfData(world, names, from.node, false)
   if (fault !== undefined) throw new Hopeless(fault)
   const stillness = phase !== 'syncing' || kind === 'restore' ? 'running' : kind === 'copy' ? 'paused' : 'stopped'
-  const offer = await engines.ask(
-    from.node,
-    'offerPass',
-    { id, pass, places: sentPlacesOf(transfer), stillness },
-    askWithinMs,
-    signal,
-  )
+  const sent = await seenPlaces(world, { ...from, names }, sentPlacesOf(transfer), signal)
+  const received = await seenPlaces(world, { ...to, names }, receivedPlacesOf(transfer), signal)
+  const offer = await engines.ask(from.node, 'offerPass', { id, pass, places: sent.places, stillness }, askWithinMs, signal)
   if (offer.node !== from.node) throw new Hopeless(`${from.nodeName} offers another node's data`)
   const bytesMax = kind === 'copy' ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
-  await engines.ask(
-    to.node,
-    'startPass',
-    { id, pass, places: receivedPlacesOf(transfer), from: offer, bytesMax },
-    askWithinMs,
-    signal,
-  )
+  await engines.ask(to.node, 'startPass', { id, pass, places: received.places, from: offer, bytesMax }, askWithinMs, signal)
   for (;;) {
-    const { doneBytes, totalBytes, changedBytes, failure } = await engines.ask(
+    const { doneBytes, totalBytes, changedBytes, warning, failure } = await engines.ask(
       to.node,
       'readPass',
       { id, pass },
@@ -106,8 +99,17 @@ export async function runPass(world: PassWorld, transfer: Transfer, signal: Abor
     const now = store.view().transfer(id)
     if (totalBytes > 0 && (now?.copiedBytes !== doneBytes || now.totalBytes !== totalBytes))
       await submitAll(world, [{ op: 'transfer.report', id, pass, copiedBytes: doneBytes, totalBytes, reason: '' }], signal)
-    if (changedBytes !== undefined) return changedBytes
+    if (changedBytes === undefined) continue
+    await warnOf(world, id, [...sent.warnings, ...received.warnings, ...(warning === undefined ? [] : [warning])], signal)
+    return changedBytes
   }
+}
+
+async function warnOf(world: PassWorld, id: string, texts: readonly string[], signal: AbortSignal): Promise<void> {
+  const view = world.store.view()
+  const omissions = [...new Set(texts)].slice(0, omissionsMax)
+  const isKnown = omissions.join() === (view.transfer(id)?.omissions ?? []).join()
+  if (!isKnown && levelOf(view.cluster) >= 6) await submitAll(world, [{ op: 'transfer.omit', id, omissions }], signal)
 }
 
 /** Writes the entry that switches the bindings, with what identifies the data on the target. */

@@ -2,6 +2,7 @@
 import { changesIn } from '../../../files/mirror/changes.js'
 import type { RootLook } from '../../../files/mirror/commands.js'
 import { isWithin } from '../../../model/transfer.js'
+import { isPath } from '../../../model/volume.js'
 import type { DataCalls, DataPlace } from '../../engine-data.js'
 import { volumeLabel } from '../labels.js'
 import { removeVolume } from '../volume-mounts.js'
@@ -65,21 +66,15 @@ export class DockerData {
   }
 
   async #look(places: readonly DataPlace[], signal: AbortSignal): Promise<readonly RootLook[]> {
-    const paths = places.filter(({ source }) => volumeAt(source) === undefined)
-    const own = paths.find(({ source }) => isWithin(this.#world.dir ?? '', source))
+    const own = places.find(({ source }) => isWithin(this.#world.dir ?? '', source))
     if (own !== undefined) throw new Error(`${own.source} holds the peer's own directory, and cannot be moved or replaced`)
-    const answer = paths.length === 0 ? undefined : await this.#once('look', paths, signal)
+    const isThere = await Promise.all(places.map(async ({ source }) => isPath(source) || findVolume(this.#world.engine, source)))
+    const opened = places.filter(({ source, folder }, index) => isThere[index] && (isPath(source) || folder !== undefined))
+    const answer = opened.length === 0 ? undefined : await this.#once('look', opened, signal)
     const looks = JSON.parse(answer?.toString() ?? '[]') as readonly RootLook[]
-    const look = async (place: DataPlace): Promise<RootLook> => {
-      const found = looks[paths.indexOf(place)]
-      return (
-        found ?? {
-          state: (await findVolume(this.#world.engine, volumeAt(place.source) ?? '')) ? 'data' : 'missing',
-          identity: '',
-        }
-      )
-    }
-    return await Promise.all(places.map(look))
+    return places.map(
+      (place, index) => looks[opened.indexOf(place)] ?? { state: isThere[index] ? 'data' : 'missing', identity: '' },
+    )
   }
 
   async #discard({ id, places, onlyOwn }: DataCalls['discardData'][0], signal: AbortSignal): Promise<null> {

@@ -55,17 +55,18 @@ export class Incoming extends Session {
       if (typeof refusal === 'string') throw new Refusal(refusal)
       this.#taught = from.ticket
     }
-    let changedBytes = 0
+    const outcome: { changedBytes: number; warning?: string } = { changedBytes: 0 }
     for await (const change of changesIn(
       this.run({ type: 'receive', bytesMax }, this.ended, host.read(from, { pass }, this.ended)),
     )) {
       // Only the first pass is worth watching.
       if (change.type === 'progress' && this.#passes.size === 0)
         this.#current = { doneBytes: change.doneBytes, totalBytes: Math.max(change.doneBytes, change.totalBytes) }
+      if (change.type === 'warning') outcome.warning = change.text
       if (change.type !== 'end') continue
       this.#current = { doneBytes: change.totalBytes, totalBytes: change.totalBytes }
-      changedBytes = change.changedBytes
+      outcome.changedBytes = change.changedBytes
     }
-    return { changedBytes }
+    return outcome
   }
 }

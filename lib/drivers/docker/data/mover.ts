@@ -18,21 +18,22 @@ import type { DataPlace } from '../../engine-data.js'
 import { type Engine, ignoring } from '../engine.js'
 import { pathsOfNode } from '../host/probe.js'
 import { eventsOf, inspectImage } from '../image-requests.js'
-import { label } from '../labels.js'
+import { label, moverService } from '../labels.js'
+import { innerVolumesOf } from './inner-volumes.js'
 import { volumeAt } from './places.js'
 
 export interface MoverWorld {
   readonly engine: Engine
   readonly node: string
+  readonly cluster: string
   /** A private directory that the engine sees. Until the release, the driver leaves it and the container of this task alone. */
   reserve(task: string): Promise<{ readonly dir: string; release(): Promise<void> }>
 }
 
-export const moverService = 'skein-mover'
 const image = 'skein.invalid/mover:empty'
 const startWithinMs = 60_000
-/** Node can neither sync a file system nor create a named pipe. */
-const tools = ['sync', 'mkfifo']
+/** Node cannot sync a file system, create a named pipe or read an ACL. */
+const tools = ['sync', 'mkfifo', 'tar']
 
 export class Mover {
   readonly #socket: string
@@ -45,7 +46,7 @@ export class Mover {
 
   /** The volumes must exist. @throws {Refusal} if the engine's disk is full, or the engine cannot see the peer's files */
   static async start(
-    { engine, node, reserve }: MoverWorld,
+    { engine, node, cluster, reserve }: MoverWorld,
     places: readonly DataPlace[],
     access: 'read' | 'write',
   ): Promise<Mover> {
@@ -66,10 +67,11 @@ export class Mover {
         const file = Readable.from([Buffer.alloc(1_024)])
         for await (const _ of eventsOf(engine, '/images/create', { query: { fromSrc: '-', repo: image }, file, signal }));
       }
+      const inner = await innerVolumesOf({ engine, node, cluster }, places, access, signal)
       const Labels = { [label.node]: node, [label.task]: name, [label.container]: name, [label.serviceName]: moverService }
       await engine.call('POST', '/containers/create', {
         query: { name },
-        body: { ...(await bodyOf(places, access, dir)), Labels },
+        body: { ...(await bodyOf(places, inner, access, dir)), Labels },
       })
       await engine.call('POST', `/containers/${name}/start`)
       held = await firstConnection(engine, name, `${dir}/s`)
@@ -119,17 +121,25 @@ async function firstConnection(engine: Engine, name: string, path: string): Prom
 }
 
 /** A path is reached through its parent, so that it can be missing, be a file, or be deleted. */
-async function bodyOf(places: readonly DataPlace[], access: 'read' | 'write', dir: string): Promise<object> {
+async function bodyOf(
+  places: readonly DataPlace[],
+  inner: ReadonlyMap<string, string>,
+  access: 'read' | 'write',
+  dir: string,
+): Promise<object> {
   const program = moverProgram()
   if (!existsSync(program)) throw new Refusal('skein is bundled without skein-mover.js, which copies the data')
   const bind = (Source: string, Target = Source, ReadOnly = true) => ({ Type: 'bind', Source, Target, ReadOnly })
   const isRead = access === 'read'
-  const sources = [...new Set(places.map(({ source }) => source))]
+  const sources = [...new Set([...places.map(({ source }) => source), ...inner.values()])]
   const targetOf = (source: string): string => `/skein/data/${sources.indexOf(source)}`
   const paths = sources.filter((source) => volumeAt(source) === undefined)
   const roots = places.map(
-    ({ source, part }) => `${targetOf(source)}/${paths.includes(source) ? posix.basename(source) : (part ?? '')}`,
+    ({ source, part, folder }) =>
+      `${targetOf(source)}/${paths.includes(source) ? posix.basename(source) : (part ?? folder ?? '')}`,
   )
+  // A mount inside a volume would follow the links that tasks have made there.
+  const grafts = [...inner].map(([path, source]) => [path, targetOf(source)])
   const Mounts = [
     ...(await pathsOfNode()).map((path) => bind(path)),
     ...tools.flatMap((tool) =>
@@ -149,7 +159,7 @@ async function bodyOf(places: readonly DataPlace[], access: 'read' | 'write', di
   return {
     Image: image,
     Cmd: [process.execPath, '/skein/program/skein-mover.js', '/skein/socket/s', ...roots.map((root) => root.replace(/\/$/, ''))],
-    Env: ['PATH=/skein/bin', 'UV_THREADPOOL_SIZE=16'],
+    Env: ['PATH=/skein/bin', 'UV_THREADPOOL_SIZE=16', `GRAFTS=${JSON.stringify(grafts)}`],
     StopSignal: 'SIGKILL',
     HostConfig: {
       Mounts,

@@ -6,7 +6,6 @@ import { Mover, type MoverWorld } from './mover.js'
 
 export interface SessionWorld extends MoverWorld {
   readonly host: DataHost
-  readonly cluster: string
   /** The peer's own directory, which must never be moved. */
   readonly dir: string | undefined
   nodeName(): string

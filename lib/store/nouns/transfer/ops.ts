@@ -112,6 +112,10 @@ export const transferOps = {
       writeTransfer(draft, { ...was, copiedBytes, totalBytes, isCaughtUp, reason, ...(failedTask && { failedTask }) })
     },
   ),
+  'transfer.omit': operation({ level: 6, fields: { id: string, omissions: array(string) } }, (draft, { id, omissions }) => {
+    const was = draft.tables.transfer(id)
+    if (was !== undefined) writeTransfer(draft, { ...was, omissions })
+  }),
   /** The last pass is on the target's disk. */
   'transfer.finish': operation({ level: 5, fields: { id: string, pass: natural, marks: record(string) } }, (draft, op) => {
     const transfer = atPass(draft.tables, op.id, op.pass)

@@ -79,6 +79,6 @@ function eventsOf(was: Transfer | undefined, now: Transfer | undefined, note: No
   const way = `from ${from.nodeName} to ${to.nodeName}${others}`
   if (phase === 'failed') note('volume', kind === 'copy' ? 'uncopied' : 'failed', name, `${kind} ${way}: ${reason}`)
   else if (phase === 'cancelled') note('volume', 'cancelled', name, `${kind} ${way}`)
-  else if (was !== undefined) note('volume', switchActions[kind], name, way)
+  else if (was !== undefined) note('volume', switchActions[kind], name, [way, ...(now.omissions ?? [])].join('; '))
   else if (now.scheduledAtMs === undefined) note('volume', 'begun', name, `${kind} ${way}`)
 }

@@ -1,0 +1,54 @@
+/** Puts the entries of an archive where the tasks of a volume see them. */
+import { type Destination, type Entry, isAtOrBelow, Refusal, shownPath } from './mirror/changes.js'
+import { rootName, stateFile } from './sent-archive.js'
+
+const content = `0/${rootName}`
+const stateFiles = [0, 1].map((serial) => `0/${stateFile(serial)}`)
+
+/** The path in a mirror of what the tasks see. */
+export function seenPathOf({ isSent }: Destination): string {
+  return isSent ? content : '0'
+}
+
+/**
+ * A volume of sent files holds its state beside the folder that tasks mount, and so does its export. Any other archive holds the
+ * folder itself. Either kind of archive goes into either kind of volume.
+ * @throws {Refusal}
+ */
+export async function* laidOut<Item extends { readonly entry: Entry }>(
+  items: AsyncIterable<Item>,
+  destination: Destination,
+): AsyncGenerator<Item> {
+  const to = seenPathOf(destination)
+  const held: Item[] = []
+  let from: string | undefined
+  for await (const item of items) {
+    held.push(item)
+    // The first entry below the top tells the kinds apart.
+    if (from === undefined && item.entry.path === '0' && held.length === 1) continue
+    from ??= isOfSentFiles(item.entry) ? content : '0'
+    if (from === '0' && destination.top?.holds === 'one-file')
+      throw new Refusal('tasks mount it as a single file, and the archive holds a directory')
+    for (const each of held.splice(0)) yield* moved(each, from, to)
+  }
+  for (const each of held) yield* moved(each, '0', to)
+}
+
+function isOfSentFiles({ path, mode, modifiedUs }: Entry): boolean {
+  return isAtOrBelow(path, content) || (stateFiles.includes(path) && mode === 0o600 && modifiedUs === 0)
+}
+
+function moved<Item extends { readonly entry: Entry }>(item: Item, from: string, to: string): readonly Item[] {
+  const { path, type, link } = item.entry
+  if (!isAtOrBelow(path, from)) {
+    if (path === '0' || stateFiles.includes(path)) return from === to ? [item] : []
+    throw new Refusal(
+      `the archive is an export of sent files, and ${shownPath(path)} lies outside its ${rootName}; move it there`,
+    )
+  }
+  // An engine follows a link there on the host.
+  if (path === from && type !== 'directory' && type !== 'file')
+    throw new Refusal(`${shownPath(path)} leads outside its directory`)
+  const move = (each: string): string => to + each.slice(from.length)
+  return [{ ...item, entry: { ...item.entry, path: move(path), link: type === 'hard-link' ? move(link) : link } }]
+}

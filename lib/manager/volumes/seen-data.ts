@@ -1,0 +1,94 @@
+/** What tasks see of bound data, where that differs from what its volume holds: an image's own VOLUME, and sent files. */
+import { posix } from 'node:path'
+import type { DataPlace, InnerVolume } from '../../drivers/engine-data.js'
+import type { Destination } from '../../files/mirror/changes.js'
+import { rootName } from '../../files/sent-archive.js'
+import { isCopyPath } from '../../model/files.js'
+import { scopedOf } from '../../model/scope.js'
+import type { ResolvedServiceSpec } from '../../model/service.js'
+import { taskId } from '../../model/task.js'
+import { dataOf, imagePathsOf, mountAround, sourceOf, unboundWords } from '../../model/volume.js'
+import { followersOf } from '../../orchestrator/volumes/targets.js'
+import { homeOf } from '../../store/nouns/volume/queries.js'
+import type { ControlWorld } from '../control/world.js'
+
+type World = Pick<ControlWorld, 'store' | 'engines'>
+
+export interface SeenPlaces {
+  readonly places: readonly DataPlace[]
+  /** Name the VOLUME paths that are left out. */
+  readonly warnings: readonly string[]
+}
+
+/** A slot that mounts the data, and the VOLUME paths of its image. */
+export interface ImageUser {
+  readonly service: string
+  readonly slot: number
+  readonly spec: ResolvedServiceSpec
+  readonly declared: readonly string[]
+}
+
+export const fetchWithinMs = 3_600_000
+/** A look starts a container. */
+const lookWithinMs = 90_000
+
+/** The places on a node, with the images' volumes inside them. The places of a spare copy hold everything themselves. */
+export async function seenPlaces(
+  { store, engines }: World,
+  { node, names }: { readonly node: string; readonly names: readonly string[] },
+  places: readonly DataPlace[],
+  signal?: AbortSignal,
+): Promise<SeenPlaces> {
+  const view = store.view()
+  const users: ImageUser[] = []
+  for (const slot of places.some(({ part }) => part === undefined) ? followersOf(view, names) : []) {
+    const spec = view.spec(slot.service, slot.specVersion)
+    if (spec?.task.image === undefined || view.service(slot.service)?.imageVolumesVersion === undefined) continue
+    const question = { task: taskId({ ...slot, generation: 0 }), spec: spec.task, withVolumes: true } as const
+    const known = users.find(({ service }) => service === slot.service)?.declared
+    const declared = known ?? (await engines.ask(node, 'fetchImage', question, fetchWithinMs, signal))
+    if (declared === null)
+      return { places, warnings: [`${spec.name}: the image's VOLUME is left out until its node is upgraded`] }
+    users.push({ ...slot, spec, declared })
+  }
+  return withInnerVolumes(places, users)
+}
+
+/** A VOLUME is left out if no bound data lies around it, or if several slots see different data at its path. Pure. */
+export function withInnerVolumes(places: readonly DataPlace[], users: readonly ImageUser[]): SeenPlaces {
+  const all = users.flatMap((user) =>
+    imagePathsOf(user.declared, user.spec.task.mounts).map((path) => ({ ...user, path, at: locationOf(user, path) })),
+  )
+  const counts = new Map<string | undefined, number>()
+  for (const { at } of all) counts.set(at, (counts.get(at) ?? 0) + 1)
+  const isKept = (at: string | undefined): at is string => at !== undefined && counts.get(at) === 1
+  const innerOf = ({ source }: DataPlace): readonly InnerVolume[] =>
+    all.flatMap(({ service, slot, spec, path, at }) =>
+      isKept(at) && at.startsWith(`${source}/`)
+        ? { ...scopedOf(spec.task), slot: `${service}.${slot}`, path, below: at.slice(source.length + 1) }
+        : [],
+    )
+  const warnings = all.flatMap(({ spec, path, at }) => (isKept(at) ? [] : `${spec.name}: ${unboundWords([path], 'is left out')}`))
+  return {
+    places: all.length === 0 ? places : places.map((place) => ({ ...place, inner: innerOf(place) })),
+    warnings: [...new Set(warnings)],
+  }
+}
+
+/** The bound volume or directory around a path of the container, followed by the rest of that path. */
+function locationOf({ service, slot, spec }: ImageUser, path: string): string | undefined {
+  const mount = mountAround(path, spec.task.mounts)
+  if (mount === undefined) return undefined
+  const [data] = dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, service, slot)
+  const folders = [mount.type === 'files' ? rootName : '', ('subpath' in mount && mount.subpath) || '']
+  return data && posix.join(data.source, ...folders, posix.relative(mount.target, path))
+}
+
+export async function destinationOf({ store, engines }: World, name: string): Promise<Destination> {
+  const isSent = isCopyPath(name)
+  const home = engines.nodes().find(({ id }) => id === homeOf(store.view(), name)?.node)
+  const places = [{ source: sourceOf(name), folder: isSent ? rootName : '' }]
+  // The data may be imported elsewhere because its engine is broken.
+  const [look] = await engines.askAll(home === undefined ? [] : [home], 'lookAtData', { places }, lookWithinMs)
+  return { isSent, top: look?.answer[0]?.top }
+}
