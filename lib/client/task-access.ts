@@ -5,13 +5,17 @@
 import { nanoid } from 'nanoid'
 import * as v from 'valibot'
 import { SkeinError } from '../base/errors.js'
+import { retryClassOf } from '../base/retry.js'
 import { refuseUnknown, sharedOptions } from '../contract/call-options.js'
-import type { ControlCaller } from '../contract/control.js'
 import { piecesOf, type TaskRequest, taskRequestSchema } from '../contract/peers/task-access.js'
 import type { Tasks } from '../contract/tasks.js'
 import type { TerminalSize } from '../drivers/driver.js'
+import type { Calls } from './calls.js'
 
-export function taskAccess(caller: Pick<ControlCaller, 'stream'>): Pick<Tasks, 'exec' | 'stats'> {
+/** How long a broken exec waits to learn of a new leader. A longer time delays the error when no manager is left. */
+const electionMs = 5_000
+
+export function taskAccess({ caller, call }: Pick<Calls, 'caller' | 'call'>): Pick<Tasks, 'exec' | 'stats'> {
   const feed = async (
     ref: string,
     id: string,
@@ -44,10 +48,12 @@ export function taskAccess(caller: Pick<ControlCaller, 'stream'>): Pick<Tasks, '
       const request = checked({ type: 'exec', id, command, hasInput: input !== undefined, ...Object.fromEntries(settings) })
       const over = new AbortController()
       const signal = o.signal === undefined ? over.signal : AbortSignal.any([o.signal, over.signal])
+      let leader: Promise<string | undefined> | undefined
       try {
         for await (const answer of caller.stream('tasks.exec', { ref, request }, signal)) {
           if (answer.type === 'exit') return answer.code
           if (answer.type === 'output') await o.onOutput?.(answer.stream, answer.data)
+          if (answer.type === 'started') leader = leaderOf(call, o.signal)
           if (answer.type === 'started') o.onStart?.()
           if (answer.type === 'started' && input)
             feed(answer.task, id, input, signal).catch((error: unknown) => over.abort(error))
@@ -55,7 +61,7 @@ export function taskAccess(caller: Pick<ControlCaller, 'stream'>): Pick<Tasks, '
         throw unanswered('tasks.exec', o.signal)
       } catch (error) {
         if (o.signal?.aborted) throw unanswered('tasks.exec', o.signal)
-        throw over.signal.aborted ? over.signal.reason : error
+        throw await explained(call, over.signal.aborted ? over.signal.reason : error, { ref, leader, signal: o.signal })
       } finally {
         over.abort()
       }
@@ -67,6 +73,33 @@ export function taskAccess(caller: Pick<ControlCaller, 'stream'>): Pick<Tasks, '
       throw unanswered('tasks.stats', o?.signal)
     },
   }
+}
+
+function leaderOf(call: Calls['call'], signal: AbortSignal | undefined): Promise<string | undefined> {
+  return call('status', {}, { signal, deadlineMs: electionMs }).then(
+    ({ leader }) => leader,
+    () => undefined,
+  )
+}
+
+/** The leader relays a command's streams. A lost link does not tell whether the leader or the task's node has gone. */
+async function explained(
+  call: Calls['call'],
+  cause: unknown,
+  { ref, leader, signal }: { ref: string; leader: Promise<string | undefined> | undefined; signal: AbortSignal | undefined },
+): Promise<unknown> {
+  const before = retryClassOf(cause) && (await leader)
+  if (before === undefined) return cause
+  // Only a leader answers this call, so it waits for an election.
+  await call('tasks.get', { ref }, { signal, deadlineMs: electionMs }).catch(() => undefined)
+  if (((await leaderOf(call, signal)) ?? before) === before) return cause
+  const { code, detail, message } = cause as SkeinError
+  return new SkeinError(
+    code,
+    `a change of leader ended the exec; check what the command has done, and run it again (${message})`,
+    detail,
+    { cause },
+  )
 }
 
 function checked(request: unknown): TaskRequest {

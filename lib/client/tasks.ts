@@ -21,6 +21,6 @@ export function tasksOver({ caller, call, logs }: Calls): Tasks {
     why: (ref, o) => call('tasks.why', { ref }, o),
     addresses: (node, tasks, o) => call('tasks.addresses', { node, tasks }, o),
     logs: (ref, o, ...extra) => logs('tasks.logs', { task: ref }, o, extra),
-    ...taskAccess(caller),
+    ...taskAccess({ caller, call }),
   }
 }
