@@ -20,6 +20,7 @@ import { LogCollector } from './kept-logs/collector.js'
 import { searchKept } from './kept-logs/search.js'
 import { segmentsInMemory, segmentsOnDisk } from './kept-logs/segments.js'
 import { taskLogs } from './logs.js'
+import { ProbeTroubles } from './probe-troubles.js'
 import { Reporter, type ReportSink } from './reporter.js'
 import { TaskAccess } from './task-access.js'
 import { noTaskRows, TaskDb, type TaskRows } from './task-db.js'
@@ -41,7 +42,7 @@ export interface AgentOptions {
   /** Node id. */
   readonly node: string
   /** Describes this node. Called again for each session. */
-  readonly description: () => Promise<NodeDescription>
+  readonly description: (probeTroubles: ReadonlyMap<string, string>) => Promise<NodeDescription>
   /** The host:port at which this peer accepts links. Called again for each session. */
   readonly address: () => string
   /** The agent owns the drivers and closes them when it stops. */
@@ -109,6 +110,7 @@ export class Agent implements AsyncDisposable {
   readonly #registry: DriverRegistry
   readonly #db: TaskRows
   readonly #worker: Worker
+  readonly #probeTroubles: ProbeTroubles
   readonly #logs: LogCollector | undefined
   readonly #stopping = new AbortController()
   readonly #fault = deferred<unknown>()
@@ -129,7 +131,9 @@ export class Agent implements AsyncDisposable {
       const store = options.logs.dir === undefined ? segmentsInMemory() : segmentsOnDisk(options.logs.dir)
       this.#logs = new LogCollector(new LogArchive({ ...options.logs, store, clock: options.clock, logger: this.#logger }))
     }
+    this.#probeTroubles = new ProbeTroubles(options.clock, this.#stopping.signal, () => this.#statusChanged())
     this.#worker = new Worker({
+      probeTroubles: this.#probeTroubles,
       logs: this.#logs,
       node: options.node,
       generic: options.generic,
@@ -181,14 +185,12 @@ export class Agent implements AsyncDisposable {
    */
   async start(): Promise<void> {
     const { node, driverDir } = this.#options
-    // The description travels only in a registration.
-    const statusChanged = (): void => (this.#stopped === undefined ? this.registerAnew() : undefined)
     for (const driver of this.#registry.all())
       driver.attach?.({
         node,
         dir: driverDir?.(driver.name),
         logger: this.#logger,
-        statusChanged,
+        statusChanged: () => this.#statusChanged(),
         reportFiles: this.#options.reportFiles,
         names: this.#options.traffic?.names,
         blobs: this.#options.blobs,
@@ -207,6 +209,11 @@ export class Agent implements AsyncDisposable {
       (error: unknown) => error,
     )
     this.#ended = Promise.race([failed, loop])
+  }
+
+  /** The description travels only in a registration. */
+  #statusChanged(): void {
+    if (this.#stopped === undefined) this.registerAnew()
   }
 
   /** Opens a new session to send the leader a changed node description. Tasks keep running. */
@@ -353,7 +360,7 @@ export class Agent implements AsyncDisposable {
       if (closed.aborted) end()
       const parts = this.#parts(link.api)
       const hello = {
-        description: await abortable(description(), over.signal, 'description'),
+        description: await abortable(description(this.#probeTroubles.shown), over.signal, 'description'),
         address: address(),
         reports: this.#reporter.due(helloReportsMax),
       }

@@ -3,15 +3,16 @@ import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
 import type { Unit, UnitEnd } from '../drivers/driver.js'
 import { type HealthCheck, healthTimes, readyDefaults } from '../model/health.js'
-import { engineLostMessage } from '../model/task.js'
 import { type ProbeTarget, probe } from './health-probe.js'
 import { type Health, healthAfter, probeDelayMs, type Readiness, readinessAfter, readyDelayMs } from './health-rules.js'
+import type { ProbeTroubles } from './probe-troubles.js'
 import { pauseOrThrow, within } from './waits.js'
 
 export interface HealthWatch extends ProbeTarget {
   readonly unit: Unit
   readonly check: HealthCheck
   readonly clock: Clock
+  readonly probeTroubles?: ProbeTroubles | undefined
   /** Called after each probe, with the reason if it failed. */
   readonly onProbe: (fault: string | undefined) => void
 }
@@ -31,6 +32,7 @@ export async function watchHealth(watch: HealthWatch, from: 'starting' | 'health
     return await Promise.race([ended, probeUntilDecided(watch, from, AbortSignal.any([signal, over.signal]))])
   } finally {
     over.abort()
+    watch.probeTroubles?.set(watch, undefined)
   }
 }
 
@@ -39,11 +41,17 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
   const times = healthTimes(check)
   const beganMs = clock.now()
   let was: Health = { state: from }
+  // The time of probes without a result does not count against a slow start.
+  let lostMs = 0
   for (;;) {
+    const roundAtMs = clock.now()
     await pauseOrThrow(clock, probeDelayMs(was, clock.now() - beganMs, times), signal)
     const fault = await probeTask(watch, times.timeoutMs, signal)
-    if (fault === inconclusive) continue
-    const health = healthAfter(was, fault, clock.now() - beganMs, times)
+    if (fault === inconclusive) {
+      lostMs += clock.now() - roundAtMs
+      continue
+    }
+    const health = healthAfter(was, fault, clock.now() - beganMs - lostMs, times)
     onProbe(fault)
     if (health.state === 'unhealthy' || (health.state === 'healthy' && from === 'starting')) return health
     was = health
@@ -59,12 +67,17 @@ export async function watchReadiness(watch: HealthWatch, why: string | undefined
   const { clock, check, onProbe } = watch
   const { intervalMs, timeoutMs, retries } = { ...readyDefaults, ...check }
   const beganMs = clock.now()
-  for (let was: Readiness = { why, failures: 0 }; ; ) {
-    const fault = await probeTask({ ...watch, kind: 'ready' }, timeoutMs, signal)
-    const next = fault === inconclusive ? was : readinessAfter(was, fault, retries)
-    if (next.why !== was.why && !signal.aborted) onProbe(next.why)
-    was = next
-    await pauseOrThrow(clock, readyDelayMs(was, clock.now() - beganMs, intervalMs), signal)
+  const ready = { ...watch, kind: 'ready' } as const
+  try {
+    for (let was: Readiness = { why, failures: 0 }; ; ) {
+      const fault = await probeTask(ready, timeoutMs, signal)
+      const next = fault === inconclusive ? was : readinessAfter(was, fault, retries)
+      if (next.why !== was.why && !signal.aborted) onProbe(next.why)
+      was = next
+      await pauseOrThrow(clock, readyDelayMs(was, clock.now() - beganMs, intervalMs), signal)
+    }
+  } finally {
+    watch.probeTroubles?.set(ready, undefined)
   }
 }
 
@@ -76,10 +89,12 @@ async function probeTask(
   signal: AbortSignal,
 ): Promise<string | undefined | typeof inconclusive> {
   const probedAtMs = watch.clock.now()
-  const fault = await probeWithin(watch, timeoutMs, signal)
+  let obstacle: string | undefined
+  const fault = await probeWithin({ ...watch, onDelay: (reason) => (obstacle = reason) }, timeoutMs, signal)
   if (fault !== undefined && watch.unit.wasPausedWithin?.(watch.clock.now() - probedAtMs)) return inconclusive
-  // The probe never reached the task. If the engine stays away, the unit ends.
-  return fault === engineLostMessage ? inconclusive : fault
+  const unreached = fault === undefined ? undefined : obstacle
+  if (!signal.aborted) watch.probeTroubles?.set(watch, unreached)
+  return unreached === undefined ? fault : inconclusive
 }
 
 async function probeWithin(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined> {

@@ -3,10 +3,9 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { isSkeinError, messageOf } from '../base/errors.js'
-import type { Assigned, Unit } from '../drivers/driver.js'
+import type { Assigned, ExecOptions, Unit } from '../drivers/driver.js'
 import type { HealthCheck } from '../model/health.js'
 import { hasOwnAddress } from '../model/port.js'
-import { engineLostMessage } from '../model/task.js'
 
 export interface ProbeTarget {
   readonly unit: Pick<Unit, 'exec' | 'host' | 'forwardedPorts'>
@@ -14,6 +13,7 @@ export interface ProbeTarget {
   readonly spec: Assigned['spec']
   /** What messages call the check. Default 'health'. */
   readonly kind?: 'health' | 'ready'
+  readonly onDelay?: ExecOptions['onDelay']
 }
 
 interface Address {
@@ -24,7 +24,10 @@ interface Address {
 /** This much of the end of a failed command's output goes into the task's message. */
 const outputBytesMax = 400
 
-/** Resolves with the reason if the probe fails, or with undefined if it passes. Never rejects. */
+/** The node lacks the files, processes, memory, ports or route for a probe. None of that tells anything about the task. */
+const nodeErrors = /^E(?:MFILE|NFILE|AGAIN|NOMEM|NOBUFS|ADDRNOTAVAIL|NETDOWN|NETUNREACH|HOSTUNREACH)$/
+
+/** Resolves with the reason if the probe fails, after `onDelay` if it has not reached the task. Never rejects. */
 export async function probe(
   { command, http, tcp }: HealthCheck,
   target: ProbeTarget,
@@ -35,13 +38,15 @@ export async function probe(
     const address = addressOf((http ?? tcp)?.port, target)
     return await (http === undefined ? probeTcp(address, signal) : probeHttp(address, http.path, signal))
   } catch (error) {
-    return isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') ? engineLostMessage : messageOf(error)
+    const { code = '' } = ((error as Error | undefined)?.cause ?? error ?? {}) as NodeJS.ErrnoException
+    if (isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') || nodeErrors.test(code)) target.onDelay?.(messageOf(error))
+    return messageOf(error)
   }
 }
 
 async function probeCommand(
   command: readonly string[],
-  { unit, kind = 'health' }: ProbeTarget,
+  { unit, kind = 'health', onDelay }: ProbeTarget,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (unit.exec === undefined) return "the task's driver runs no commands; use an http or tcp check"
@@ -49,7 +54,7 @@ async function probeCommand(
   const onOutput = (_stream: string, data: Uint8Array): void => {
     output = Buffer.concat([output, data]).subarray(-outputBytesMax)
   }
-  const code = await unit.exec(command, { signal, onOutput, isProbe: true })
+  const code = await unit.exec(command, { signal, onOutput, onDelay, isProbe: true })
   if (code === 0) return undefined
   const text = output
     .toString()

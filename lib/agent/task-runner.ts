@@ -18,6 +18,7 @@ import {
   failingWords,
   type HealthCheck,
   isUnready,
+  programExitedWords,
   startingMessage,
   unreadyWords,
 } from '../model/health.js'
@@ -26,6 +27,7 @@ import type { GenericPool } from './generic-pool.js'
 import { type HealthResult, watchHealth, watchReadiness } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
 import type { LogCollector } from './kept-logs/collector.js'
+import type { ProbeTroubles } from './probe-troubles.js'
 import { isStopWanted, laterDesired, next, type Observation, observe, type StepResult } from './task-states.js'
 import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
 import { filledSpec } from './templates.js'
@@ -54,6 +56,7 @@ export interface TaskRunnerOptions {
   /** Fires with the reason when this peer starts to shut down. */
   readonly ending: AbortSignal
   readonly traffic?: TaskTraffic | undefined
+  readonly probeTroubles?: ProbeTroubles | undefined
   readonly generic: GenericPool
   readonly logs?: Pick<LogCollector, 'prepared' | 'remove'> | undefined
   readonly clock: Clock
@@ -357,7 +360,7 @@ export class TaskRunner {
     if (programExited === undefined) return
     await programExited
     await pause(this.#options.clock, cleanupQuietMs, over.signal)
-    if (!over.signal.aborted) this.#probed('its program has exited')
+    if (!over.signal.aborted) this.#probed(programExitedWords)
   }
 
   get #check(): HealthCheck | undefined {
@@ -370,11 +373,11 @@ export class TaskRunner {
     from: 'starting' | 'healthy',
     signal = this.#stopWanted.signal,
   ): Promise<HealthResult | undefined> {
-    const { node, clock } = this.#options
+    const { node, clock, probeTroubles } = this.#options
     const check = this.#check
     if (check === undefined) return undefined
     const result = await watchHealth(
-      { unit, spec: assignedOf(this.task, node).spec, check, clock, onProbe: (fault) => this.#probed(fault) },
+      { unit, spec: assignedOf(this.task, node).spec, check, clock, probeTroubles, onProbe: (fault) => this.#probed(fault) },
       from,
       signal,
     )
@@ -396,7 +399,7 @@ export class TaskRunner {
   }
 
   #watchReadiness(unit: Unit, why: string | undefined, signal: AbortSignal, onReady?: () => void): Promise<never> {
-    const { node, clock, task, traffic } = this.#options
+    const { node, clock, task, traffic, probeTroubles } = this.#options
     const onProbe = (fault: string | undefined): void => {
       this.#unready = fault
       traffic?.setHealth(task.id, fault === undefined ? 'healthy' : 'unready')
@@ -404,7 +407,7 @@ export class TaskRunner {
       if (fault === undefined) onReady?.()
     }
     return watchReadiness(
-      { unit, spec: assignedOf(this.task, node).spec, check: task.spec.ready ?? {}, clock, onProbe },
+      { unit, spec: assignedOf(this.task, node).spec, check: task.spec.ready ?? {}, clock, probeTroubles, onProbe },
       why,
       signal,
     )

@@ -8,7 +8,7 @@ import type { KeptLog, RuntimeDriver, Unit } from '../drivers/driver.js'
 import type { DriverRegistry } from '../drivers/registry.js'
 import { emptyCatalog } from '../model/catalog.js'
 import type { GenericIds } from '../model/generic.js'
-import { effectiveHealth } from '../model/health.js'
+import { effectiveHealth, isFailing } from '../model/health.js'
 import { outlivesPeer } from '../model/outliving.js'
 import type { Resources } from '../model/resources.js'
 import { isTerminal, rank, restartedMessage, type TaskState } from '../model/task.js'
@@ -17,6 +17,7 @@ import { GenericPool } from './generic-pool.js'
 import type { LogCollector } from './kept-logs/collector.js'
 import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
+import type { ProbeTroubles } from './probe-troubles.js'
 import type { Reporter } from './reporter.js'
 import type { TaskRow, TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
@@ -38,6 +39,7 @@ export interface WorkerOptions {
   readonly traffic?: TaskTraffic | undefined
   readonly folders?: TaskFolders | undefined
   readonly logs?: LogCollector | undefined
+  readonly probeTroubles?: ProbeTroubles | undefined
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -158,6 +160,7 @@ export class Worker {
   async apply(assignments: Assignments): Promise<void> {
     if (this.#closing) return
     this.#applyPayloads(assignments)
+    this.#applyBudgets(assignments)
     const { type, set, remove, routes: catalog = type === 'complete' ? emptyCatalog : undefined } = assignments
     if (catalog !== undefined) this.#options.traffic?.updateCatalog(catalog)
     await inTurns(set, (some) => this.#assign(some))
@@ -300,6 +303,12 @@ export class Worker {
     this.#options.witness?.saw({ ...task, desired: 'shutdown' }, report)
   }
 
+  #applyBudgets({ type, budgets = type === 'complete' ? [] : undefined }: Assignments): void {
+    if (budgets === undefined) return
+    for (const each of this.#options.drivers.all())
+      each.setBudgets?.(new Map(budgets.filter(({ driver }) => driver === each.name).map((own) => [own.service, own.minRunning])))
+  }
+
   #applyPayloads({ type, set, secrets = [], dropSecrets = [], configs = [], dropConfigs = [] }: Assignments): void {
     if (type === 'complete') {
       this.#keepPayloadsOf(set)
@@ -369,6 +378,7 @@ export class Worker {
       payloads: (task, signal) => this.#gather(task, signal),
       predecessors: () => this.#predecessorsOf(task),
       traffic: this.#options.traffic,
+      probeTroubles: this.#options.probeTroubles,
       generic: this.#generic,
       logs,
       ending: this.#ending.signal,
@@ -380,6 +390,7 @@ export class Worker {
       },
       record: (report) => {
         this.#noteMeasurable(runner)
+        noteServing(runner)
         return this.#record(runner.task, report)
       },
       clock,
@@ -447,7 +458,9 @@ export class Worker {
     this.#begin(again, report, undefined)
   }
 
-  #saw({ task, report }: TaskRunner): void {
+  #saw(runner: TaskRunner): void {
+    const { task, report } = runner
+    noteServing(runner)
     this.#options.witness?.saw(task, report)
   }
 
@@ -502,4 +515,8 @@ function afterRestart({ task, report }: TaskRow, unit: Unit | undefined): TaskRe
   if (unit && (task.spec.ready ?? effectiveHealth(task.spec.health, unit.imageHealth))) return report
   if (unit) return report.state === 'running' ? report : { id: report.id, state: 'running', message: 'taken over' }
   return { id: report.id, state: isStopWanted(task.desired) ? 'shutdown' : 'failed', message: restartedMessage }
+}
+
+function noteServing({ unit, report, isStopping }: TaskRunner): void {
+  unit?.setServing?.(report.state === 'running' && !isStopping && !isFailing(report))
 }

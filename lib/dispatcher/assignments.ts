@@ -4,7 +4,7 @@
  */
 
 import { assert } from '../base/assert.js'
-import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress } from '../contract/peers/session.js'
+import type { AssignedPayload, AssignedTask, Assignments, ManagerAddress, ServiceBudget } from '../contract/peers/session.js'
 import type { CatalogUpdate } from '../model/catalog.js'
 import { isContainer } from '../model/driver-abilities.js'
 import type { PayloadKind } from '../model/payload.js'
@@ -33,10 +33,18 @@ export class AssignmentFeed {
   readonly #sent = new Map<string, DesiredState>()
   readonly #secrets = new PayloadFeed()
   readonly #configs = new PayloadFeed()
+  readonly #budgets: () => readonly ServiceBudget[]
+  #budgetsSent: readonly ServiceBudget[] = []
   #managersSent = ''
   #sequence = 0
 
-  constructor(node: string, open: OpenSecret = () => undefined, nextCatalogUpdate = (): CatalogUpdate | undefined => undefined) {
+  constructor(
+    node: string,
+    open: OpenSecret = () => undefined,
+    nextCatalogUpdate = (): CatalogUpdate | undefined => undefined,
+    budgets = (): readonly ServiceBudget[] => [],
+  ) {
+    this.#budgets = budgets
     this.#node = node
     this.#open = open
     this.#nextCatalogUpdate = nextCatalogUpdate
@@ -48,10 +56,11 @@ export class AssignmentFeed {
     this.#secrets.beginAnew()
     this.#configs.beginAnew()
     this.#managersSent = JSON.stringify(managers)
+    this.#budgetsSent = []
     this.#sequence = 1
     const specs: Specs = new Map()
     const set = Array.from(view.tasksOfNode(this.#node), (task) => this.#tell(view, task, specs))
-    const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate() }
+    const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate(), ...this.#budgetUpdate() }
     return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...updates, managers }
   }
 
@@ -71,7 +80,7 @@ export class AssignmentFeed {
     }
     for (const id of remove) this.#sent.delete(id)
     const newManagers = this.#newManagers(managers)
-    const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate() }
+    const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate(), ...this.#budgetUpdate() }
     const isQuiet = set.length === 0 && remove.length === 0 && Object.keys(updates).length === 0
     if (isQuiet && newManagers === undefined) return undefined
     const appliesTo = this.#sequence++
@@ -127,6 +136,12 @@ export class AssignmentFeed {
   #catalogUpdate(): Pick<Assignments, 'routes'> {
     const routes = this.#nextCatalogUpdate()
     return routes === undefined ? {} : { routes }
+  }
+
+  #budgetUpdate(): Pick<Assignments, 'budgets'> {
+    const [sent, budgets] = [this.#budgetsSent, this.#budgets()]
+    this.#budgetsSent = budgets
+    return budgets === sent || budgets.length + sent.length === 0 ? {} : { budgets }
   }
 
   #newManagers(managers: readonly ManagerAddress[]): readonly ManagerAddress[] | undefined {

@@ -27,6 +27,7 @@ import type { Op } from '../store/command.js'
 import type { Change, Store } from '../store/index.js'
 import { AssignmentFeed, type OpenSecret } from './assignments.js'
 import { AwakeTime } from './awake-time.js'
+import { BudgetSource } from './budget-source.js'
 import { CatalogSource } from './catalog-source.js'
 import type { DialFinding } from './confirmations.js'
 import { Contacts } from './contacts.js'
@@ -103,6 +104,7 @@ export class Term {
   >()
   readonly #ending = new AbortController()
   readonly #catalog = new CatalogSource((id) => this.#world.openSecret?.(id))
+  readonly #budgets = new BudgetSource()
   #cancelCatalog: (() => void) | undefined
   #followsPorts = false
   #cleanups: (() => void)[] = []
@@ -156,6 +158,7 @@ export class Term {
       // The nodes then stay recorded as ready, but their silence is still detected.
     })
     this.#catalog.begin(store.view())
+    for (const { id, spec } of store.view().services()) this.#budgets.set(id, spec)
     void this.#followPorts()
     this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
     this.#watch.begin()
@@ -216,12 +219,15 @@ export class Term {
     const level = levelOf(this.#world.store.view().cluster)
     const { driverStatus, driverAbilities, generic, ...older } = description
     const isKnown = (driverStatus === undefined || level >= 3) && ((driverAbilities ?? generic) === undefined || level >= 5)
-    if (isKnown) {
+    const statuses = Object.entries(driverStatus ?? {})
+    if (isKnown && (level >= 6 || statuses.every(([, { warning }]) => warning === undefined))) {
       this.#withheld.delete(node)
       return description
     }
     this.#withheld.set(node, { session, description, level })
-    return driverStatus !== undefined && level >= 3 ? { ...older, driverStatus } : older
+    if (driverStatus === undefined || level < 3) return older
+    const known = Object.fromEntries(statuses.map(([name, { warning: _warning, ...status }]) => [name, status]))
+    return { ...(level >= 5 ? description : older), driverStatus: known }
   }
 
   #recordWithheld(): void {
@@ -258,7 +264,7 @@ export class Term {
   /** If the agent opens a second stream for the session, the first stream ends. */
   async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     this.#refuseWithoutSession(node, session)
-    const feed = new AssignmentFeed(node, this.#world.openSecret, this.#catalog.reader())
+    const feed = new AssignmentFeed(node, this.#world.openSecret, this.#catalog.reader(), () => this.#budgets.all)
     const stream: Stream = { session, woken: deferred(), changed: new Set() }
     this.#wake(node)
     this.#streams.set(node, stream)
@@ -365,6 +371,7 @@ export class Term {
         touched.add(task.node)
         this.#streams.get(task.node)?.changed.add(taskId(task))
       }
+      if (change.kind === 'service' && this.#budgets.apply(change)) for (const node of this.#streams.keys()) touched.add(node)
       if (change.kind !== 'node') continue
       this.#nodeChanged(change)
       // Wake all streams only if the manager list may have changed. Doing so for each joining worker would take quadratic time.

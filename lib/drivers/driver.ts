@@ -34,6 +34,8 @@ export interface RuntimeDriver {
    * log when the cluster no longer lists its task. Without this method, logs do not outlive the agent.
    */
   kept?(): Promise<ReadonlyMap<string, KeptLog>>
+  /** Takes the `minRunning` of all this driver's services by their ids, for a system that evicts tasks by itself. @internal */
+  setBudgets?(minRunning: ReadonlyMap<string, number>): void
   /** Releases the driver's own resources, such as helpers and watchers. The agent stops the units first. */
   close?(): Promise<void>
 }
@@ -118,6 +120,8 @@ export interface Unit {
    * call begins before the previous one has ended.
    */
   usage?(): Promise<UnitUsage | undefined>
+  /** Takes whether the task runs and passes its checks, and so counts towards `minRunning`. @internal */
+  setServing?(isServing: boolean): void
   /** True if the driver has paused the task during the last `ms`. A probe that failed in that time is not counted. */
   wasPausedWithin?(ms: number): boolean
   /** The health check that the task's image declares. The agent runs it. */
@@ -139,6 +143,11 @@ export interface ExecOptions {
   readonly signal: AbortSignal
   /** The command is a health probe, which must not outlive an abort. */
   readonly isProbe?: boolean | undefined
+  /**
+   * Takes what keeps the command from its task, and undefined once the command has reached it. A probe that fails or times out
+   * in between has no result.
+   */
+  readonly onDelay?: ((reason: string | undefined) => void) | undefined
   /** Receives the output. If it returns a promise, the driver waits for it before reading more. */
   readonly onOutput?: ((stream: 'stdout' | 'stderr', data: Uint8Array) => unknown) | undefined
   /** Bytes for standard input, and new sizes of the terminal. Default: no input. */

@@ -26,6 +26,7 @@ const descriptionSchema = openObject({
       openObject({
         runtime: optional(line),
         trouble: optional(line),
+        warning: optional(line),
         namesObstacle: optional(line),
         allowsPrivileged: optional(flag()),
       }),

@@ -71,7 +71,10 @@ export function driverObstacle({ description }: Described, task: ResolvedService
 export function driverTroubles({ description }: Described): string | undefined {
   return (
     Object.values(description?.driverStatus ?? {})
-      .flatMap(({ trouble, namesObstacle }) => trouble ?? (namesObstacle?.startsWith(firewallWords) ? namesObstacle : []))
+      .flatMap(
+        ({ trouble, warning, namesObstacle }) =>
+          trouble ?? (namesObstacle?.startsWith(firewallWords) ? namesObstacle : (warning ?? [])),
+      )
       .join('; ') || undefined
   )
 }

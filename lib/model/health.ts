@@ -104,6 +104,9 @@ export function reportedDeadlineMs({ message }: Pick<Reported, 'message'>): numb
 /** The prefix of the message of a running task whose last probe failed. */
 export const failingWords = 'fails its health check'
 
+/** Follows `failingWords` while a driver cleans up after a task, even one without a check. */
+export const programExitedWords = 'its program has exited'
+
 /** The prefix of the message of a starting or running task that fails its ready check. */
 export const unreadyWords = 'not ready: '
 

@@ -36,6 +36,8 @@ export interface DriverStatus {
   readonly runtime?: string
   /** Why the driver can take no new task now. */
   readonly trouble?: string
+  /** A trouble that keeps no task away, such as probes that do not reach their tasks. Recorded from level 6 on. */
+  readonly warning?: string
   readonly allowsPrivileged?: boolean
   /** Why this node's containers find only each other by name. Known from the first container on. */
   readonly namesObstacle?: string

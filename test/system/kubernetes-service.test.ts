@@ -80,6 +80,15 @@ services:
   await eventually('it has shrunk', async () => (await taskPods()).length === 2)
   t.strictSame([...answers].sort(), ['200 one hush', '200 two hush'])
 
+  for (const minRunning of [2, 1]) {
+    await deploy(serving('two'), `replicas: 2\n      x-skein-min-running: ${minRunning}`)
+    await eventually('the budget counts both pods', async () => {
+      const { status } = (await ns.api('GET', 'policy/v1/poddisruptionbudgets')).items[0] ?? {}
+      return status?.currentHealthy === 2 && status.disruptionsAllowed === 2 - minRunning
+    })
+  }
+  t.match(await taskPods(), [{ metadata: { ownerReferences: [{ controller: true }] } }], 'kubectl drain needs no --force')
+
   await manager.services.create({ name: 'root', task: { driver: 'kubernetes', image }, restart: { when: 'none' } })
   await eventually("task why has the admission rule's reason, and the remedy", async () =>
     /runAsNonRoot != true; set a numeric user .*no-new-privileges]/.test(
@@ -96,5 +105,6 @@ services:
 
   await Promise.all([manager.services.remove('arm'), manager.stacks.remove('My_Shop')])
   await eventually('no pod of a task is left', async () => (await taskPods()).length === 0)
+  await eventually('no budget is left', async () => (await ns.api('GET', 'policy/v1/poddisruptionbudgets')).items.length === 0)
   await eventually("only the operator's Secret is left", async () => (await ns.api('GET', 'secrets')).items.length === 1)
 })

@@ -9,11 +9,12 @@ kind: Role
 metadata:
   name: skein
 rules:
-  - { apiGroups: [""], resources: [pods], verbs: [create, get, list, watch, delete] }
+  - { apiGroups: [""], resources: [pods], verbs: [create, get, list, watch, patch, delete] }
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }
   - { apiGroups: [""], resources: [pods/exec], verbs: [create, get] }
   - { apiGroups: [""], resources: [secrets], verbs: [create] }
   - { apiGroups: [""], resources: [events], verbs: [list] }
+  - { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [create, list, patch, delete] }
   - { apiGroups: [metrics.k8s.io], resources: [pods], verbs: [list] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -94,6 +94,13 @@ export interface AssignedPayload {
   readonly hasMore?: true
 }
 
+/** A service's `availability.minRunning`, for its driver. */
+export interface ServiceBudget {
+  readonly service: string
+  readonly driver: string
+  readonly minRunning: number
+}
+
 export interface Assignments {
   /** `complete`: anything not in `set` must be stopped and forgotten. */
   readonly type: 'complete' | 'incremental'
@@ -112,6 +119,8 @@ export interface Assignments {
   readonly dropConfigs?: readonly string[]
   /** Changes to the catalog, under the name that every release sends. A `complete` message without it empties the catalog. */
   readonly routes?: CatalogUpdate
+  /** All budgets, when one has changed. A `complete` message without it means that there are none. */
+  readonly budgets?: readonly ServiceBudget[]
   readonly managers?: readonly ManagerAddress[]
 }
 

@@ -10,6 +10,7 @@ import { containerWaitMs } from '../../model/outliving.js'
 import { engineLostMessage } from '../../model/task.js'
 import type { Assigned, ExecOptions, LogOptions, Unit, UnitEnd, UnitLogLine, UnitStats, UnitUsage } from '../driver.js'
 import type { LogShelf } from '../log-shelf.js'
+import { blamed } from '../probe-failure.js'
 import { ContainerLog } from './container-log.js'
 import { containerUsage } from './container-usage.js'
 import { type Engine, ignoring } from './engine.js'
@@ -135,7 +136,8 @@ export class ContainerUnit implements Unit {
   }
 
   exec(command: readonly string[], options: ExecOptions): Promise<number> {
-    return execIn(this.#parts.engine, this.#parts.id, command, options)
+    const { engine, id } = this.#parts
+    return execIn(engine, id, command, options).catch((cause: unknown) => Promise.reject(blamed(cause, engine.socket, options)))
   }
 
   wasPausedWithin(ms: number): boolean {

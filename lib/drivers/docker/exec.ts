@@ -30,6 +30,7 @@ export async function execIn(
     AttachStdout: true,
     AttachStderr: true,
   }
+  options.onDelay?.('the Docker engine does not answer in time')
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
   try {
     return await attend(engine, Id, options)
@@ -44,8 +45,9 @@ function screenOf(terminal: TerminalSize | undefined) {
   return { Tty: terminal !== undefined, ConsoleSize: terminal && [terminal.rows, terminal.columns] }
 }
 
-async function attend(engine: Engine, Id: string, { signal, onOutput, input, terminal }: ExecOptions): Promise<number> {
+async function attend(engine: Engine, Id: string, { signal, onOutput, onDelay, input, terminal }: ExecOptions): Promise<number> {
   const socket = await engine.hijack(`/exec/${Id}/start`, { body: screenOf(terminal), signal })
+  onDelay?.(undefined)
   socket.on('error', () => {}) // the loops below see the error
   ignoreWriteErrors(socket)
   addAbortSignal(signal, socket)

@@ -18,6 +18,8 @@ import { explainDenial } from './refusals.js'
 export interface Call {
   readonly query?: Readonly<Record<string, string>> | [string, string][]
   readonly body?: unknown
+  /** Default: JSON. A patch names its kind here. */
+  readonly contentType?: string
   /** The path of the API group. Default: the core group. */
   readonly group?: string
   readonly signal?: AbortSignal | undefined
@@ -173,9 +175,9 @@ export class Api {
   }
 
   /** Reads the account's files for every request, because the kubelet replaces the token before it expires. */
-  #target(path: string, { query, group = 'api/v1' }: Call) {
+  #target(path: string, { query, group = 'api/v1', contentType = 'application/json' }: Call) {
     const { server, namespace = this.#read('namespace') } = this.#settings
-    const headers = { authorization: `Bearer ${this.#read('token')}`, 'content-type': 'application/json', 'user-agent': 'skein' }
+    const headers = { authorization: `Bearer ${this.#read('token')}`, 'content-type': contentType, 'user-agent': 'skein' }
     const url = `${server}/${group}/namespaces/${namespace}/${path}?${new URLSearchParams(query).toString()}`
     return { url, options: { ca: this.#read('ca.crt'), headers } }
   }

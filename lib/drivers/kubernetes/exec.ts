@@ -25,13 +25,16 @@ export async function execIn(
   api: Api,
   { pod, container }: Container,
   command: readonly string[],
-  options: ExecOptions & { readonly onOpen?: () => void },
+  options: ExecOptions,
 ): Promise<number> {
-  const { signal, input, terminal, onOutput } = options
+  const { signal, input, terminal, onOutput, onDelay, isProbe } = options
   signal.throwIfAborted()
   const flags = { container, stdin: `${!!(input ?? terminal)}`, stdout: 'true', stderr: `${!terminal}`, tty: `${!!terminal}` }
   const words = wrapped(command, options).map((word): [string, string] => ['command', word])
-  const socket = api.socket(`pods/${pod}/exec`, protocols, { query: [...Object.entries(flags), ...words] })
+  // The API server accepts version 5 before it dials the kubelet. With version 4, an open socket has reached the pod's node.
+  const offered = isProbe ? protocols.slice(1) : protocols
+  onDelay?.(`the API server or the kubelet of ${pod} does not answer in time`)
+  const socket = api.socket(`pods/${pod}/exec`, offered, { query: [...Object.entries(flags), ...words] })
   const closed = deferred<unknown>()
   let outcome = ''
   let written: Promise<unknown> = Promise.resolve()
@@ -39,7 +42,7 @@ export async function execIn(
   socket.on('error', (error) => (outcome === '' ? closed.reject(api.unreachable(error)) : closed.resolve(written)))
   socket.on('close', () => void written.then(closed.resolve, closed.reject))
   socket.on('open', () => {
-    options.onOpen?.()
+    onDelay?.(undefined)
     feed(socket, options).catch(closed.reject)
   })
   socket.on('message', (message: Buffer) => {

@@ -9,6 +9,7 @@ import type { DriverStatus } from '../../model/node.js'
 import type { Assigned, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { LogShelf } from '../log-shelf.js'
 import { Api, isDuplicate, isPassing, retryMs, statusOf } from './api.js'
+import { Budgets } from './budgets.js'
 import { type LivePod, stateOf } from './live-pod.js'
 import { type KubernetesDriverOptions, type KubernetesSettings, resolveKubernetesOptions } from './options.js'
 import { podGapsOf } from './pod-gaps.js'
@@ -45,6 +46,7 @@ export function kubernetesDriver(options: KubernetesDriverOptions): RuntimeDrive
     prepare: (task) => attached().prepare(task),
     recover: (tasks) => attached().recover(tasks),
     kept: () => attached().kept(),
+    setBudgets: (minRunning) => attached().budgets.set(minRunning),
     close: async () => pods?.close(),
   }
 }
@@ -58,8 +60,11 @@ const rejections: Readonly<Record<string, string>> = {
 }
 const strict = { fieldValidation: 'Strict' }
 
+type Concern = 'watch' | 'delete' | 'budgets'
+
 /** The pods of one start of one peer. */
 class Pods {
+  readonly budgets: Budgets
   readonly #settings: KubernetesSettings
   readonly #host: DriverHost
   readonly #api: Api
@@ -73,7 +78,7 @@ class Pods {
   readonly #strays = new Map<string, LivePod>()
   readonly #sweeping = new Set<string>()
   readonly #firstList = deferred()
-  readonly #troubles = new Map<'watch' | 'delete', string | undefined>()
+  readonly #troubles = new Map<Concern, string | undefined>()
   readonly #warned = new Set<string>()
   #watching: Promise<void> | undefined
   #isRecovered = false
@@ -83,13 +88,16 @@ class Pods {
     this.#host = host
     this.#api = new Api(settings)
     this.#meter = new PodMeter(this.#api, this.#owner.promise)
+    const peer = this.#owner.promise.then((uid) => ({ name: settings.pod, uid }))
+    this.budgets = new Budgets(this.#api, peer, (why) => this.#troubled('budgets', why))
     const endedBytesMax = host.dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
     this.#shelf = new LogShelf({ dir: host.dir, bytesMax: settings.logBytesMax, filesMax: 2, endedBytesMax })
   }
 
   status(): DriverStatus {
     const trouble = this.#troubles.get('watch') ?? this.#troubles.get('delete')
-    return trouble === undefined ? {} : { trouble }
+    const warning = this.#troubles.get('budgets')
+    return { ...(trouble && { trouble }), ...(warning && { warning }) }
   }
 
   async prepare(task: Assigned): Promise<Unit> {
@@ -205,7 +213,9 @@ class Pods {
         return pod
       },
       delete: (graceSeconds) => this.#delete(where.pod, graceSeconds),
+      setServing: (isServing) => this.budgets.setServing(where.pod, { service: task.service, isServing }),
       ended: () => {
+        this.budgets.forget(where.pod)
         payloads = undefined
         this.#units.delete(where.pod)
         this.#shelf.ended(task.id, book)
@@ -246,10 +256,11 @@ class Pods {
     }
   }
 
-  #troubled(what: 'watch' | 'delete', why: string | undefined): void {
+  #troubled(what: Concern, why: string | undefined): void {
     if (this.#troubles.get(what) === why) return
     this.#troubles.set(what, why)
-    if (why !== undefined) this.#host.logger.warn({ why }, 'the kubernetes driver takes no new tasks')
+    if (why !== undefined)
+      this.#host.logger.warn({ why }, `the kubernetes driver ${what === 'budgets' ? 'keeps no budgets' : 'takes no new tasks'}`)
     this.#host.statusChanged()
   }
 }

@@ -2,8 +2,11 @@
 import type { Assigned } from '../driver.js'
 import type { Container } from './exec.js'
 import { podSpecOf } from './pod.js'
-import { annotationsOf, bytesQuantity, plainName, shortDigest } from './pod-names.js'
+import { annotationsOf, bytesQuantity, plainName, shortDigest, uniqueName } from './pod-names.js'
 import { peerLabel } from './watch.js'
+
+/** Names the service of a pod that passes its checks. Kubernetes does not run those, and takes every running pod for ready. */
+export const servingLabel = 'skein.serving'
 
 export interface Owner {
   readonly name: string
@@ -32,7 +35,12 @@ export function podOf({ id, service, slot, spec }: Assigned, where: Container, p
   return {
     metadata: {
       ...ownedBy(peer, where.pod),
-      labels: { [peerLabel]: peer.uid, 'skein.service': where.container, 'app.kubernetes.io/managed-by': 'skein' },
+      labels: {
+        [peerLabel]: peer.uid,
+        [servingLabel]: (spec.health ?? spec.ready) ? undefined : uniqueName(service),
+        'skein.service': where.container,
+        'app.kubernetes.io/managed-by': 'skein',
+      },
       annotations: { ...annotationsOf(spec.container?.labels), 'skein.task': id },
     },
     spec: {
@@ -42,6 +50,16 @@ export function podOf({ id, service, slot, spec }: Assigned, where: Container, p
       containers: [{ ...container, volumeMounts: [...mounts, ...(container.volumeMounts ?? [])] }],
       volumes: [...volumes, ...(pod.volumes ?? [])],
     },
+  }
+}
+
+/** Kubernetes evicts no pod that two budgets select. So the peers of a namespace share one, and each adds itself as an owner. */
+export function budgetOf(service: string, minAvailable: number, peer: Owner) {
+  return {
+    apiVersion: 'policy/v1',
+    kind: 'PodDisruptionBudget',
+    metadata: { name: uniqueName(`skein-${service}`), ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', ...peer }] },
+    spec: { minAvailable, selector: { matchLabels: { [servingLabel]: uniqueName(service) } } },
   }
 }
 
@@ -61,6 +79,7 @@ export function secretOf(data: Readonly<Record<string, string>>, pod: Owner): ob
   return { metadata: ownedBy(pod, pod.name), immutable: true, data }
 }
 
+/** `kubectl drain` evicts only pods that have a controller. */
 function ownedBy({ name, uid }: Owner, ownName: string): object {
-  return { name: ownName, ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name, uid }] }
+  return { name: ownName, ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name, uid, controller: true }] }
 }

@@ -1,10 +1,12 @@
 /** One task's pod, from its creation to its deletion. An ended pod is deleted at once, and only its log stays. */
+
 import { whenAborted } from '../../base/abort.js'
 import { deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { neverStartedMessage } from '../../model/task.js'
 import type { ExecOptions, LogOptions, Unit, UnitEnd, UnitLogLine, UnitUsage } from '../driver.js'
 import type { LogBook } from '../log-book.js'
+import { blamed } from '../probe-failure.js'
 import { type Api, isPassing } from './api.js'
 import { type Container, execIn } from './exec.js'
 import { killedCode, type LivePod, stateOf, wordsOf } from './live-pod.js'
@@ -20,6 +22,7 @@ export interface PodParts {
   create(signal: AbortSignal, onRetry: (why: string) => void): Promise<LivePod>
   /** Repeats the request until it is accepted. Resolves with false if there is no such pod. Never rejects. */
   delete(graceSeconds: number): Promise<boolean>
+  setServing(isServing: boolean): void
   ended(): void
   removeLog(): Promise<void>
 }
@@ -55,7 +58,6 @@ export class PodUnit implements Unit {
   #graceMs: number | undefined
   #isDeleting = false
   #isDeletedByOthers = false
-  #probeUnsentAtMs = Number.NEGATIVE_INFINITY
 
   constructor(parts: PodParts) {
     this.#parts = parts
@@ -144,22 +146,18 @@ export class PodUnit implements Unit {
     return this.#parts.book.read(options)
   }
 
-  /** A health probe that does not reach the pod has no result, so that pods outlive an outage of the API server. */
   async exec(command: readonly string[], options: ExecOptions): Promise<number> {
     const { api, where } = this.#parts
-    const onOpen = whenAborted(options.isProbe ? options.signal : undefined, () => (this.#probeUnsentAtMs = performance.now()))
     try {
-      return await execIn(api, where, command, { ...options, onOpen })
+      return await execIn(api, where, command, options)
     } catch (cause) {
-      if (!isPassing(cause)) throw cause
+      if (!isPassing(cause)) throw blamed(cause, where.pod, options)
       throw new SkeinError('ERR_SKEIN_UNREACHABLE', messageOf(cause), { address: where.pod }, { cause })
-    } finally {
-      onOpen()
     }
   }
 
-  wasPausedWithin(ms: number): boolean {
-    return performance.now() - this.#probeUnsentAtMs < ms
+  setServing(isServing: boolean): void {
+    if (this.isCreated && !this.#exited.signal.aborted) this.#parts.setServing(isServing)
   }
 
   #waits(why: string | undefined): void {

@@ -32,7 +32,7 @@ export async function execBeside(
     stdio: terminal ? ['pipe', 'pipe', 'pipe', 'pipe'] : 'pipe',
   }) as ChildProcessWithoutNullStreams
   await once(child, 'spawn').catch((error: unknown) => {
-    throw execRefusal(`cannot run ${file}: ${messageOf(error)}`)
+    throw execRefusal(`cannot run ${file}: ${messageOf(error)}`, { cause: error })
   })
   const exited = once(child, 'exit').then(() => killGroup(child.pid as number))
   const copy = async (stream: 'stdout' | 'stderr'): Promise<void> => {
@@ -49,8 +49,8 @@ export async function execBeside(
   }
 }
 
-export function execRefusal(words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'exec' })
+export function execRefusal(words: string, options?: ErrorOptions): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'exec' }, options)
 }
 
 async function* bytesOf(input: ExecOptions['input'], resize?: (size: TerminalSize) => Promise<void>): AsyncGenerator<Uint8Array> {

@@ -29,7 +29,9 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
   if ((state === 'ready' || isUnheard) && !isSilent) {
     const detail = driverTroubles(node)
     const remedy = `mend that on ${name}; skein doctor --host ${name} checks it again`
-    return detail === undefined ? undefined : { ...common, title: `${subject} cannot run containers properly`, detail, remedy }
+    const isWarning = Object.values(node.description?.driverStatus ?? {}).some(({ warning }) => warning === detail)
+    const title = `${subject} ${isWarning ? 'cannot look after its tasks' : 'cannot run containers properly'}`
+    return detail === undefined ? undefined : { ...common, title, detail, remedy }
   }
   const { voters, reachable } = facts.quorum
   const isLast = isManager && facts.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters

@@ -5,15 +5,21 @@ import { ownSoftware } from '../../model/level.js'
 import type { DriverStatus, NodeDescription } from '../../model/node.js'
 import { thisHost } from './system-world.js'
 
-/** Describes this process and its host for the node record. */
-export async function describeNode(drivers: readonly RuntimeDriver[], generic: GenericIds = {}): Promise<NodeDescription> {
+/** Describes this process and its host for the node record. @param probeTroubles By driver. */
+export async function describeNode(
+  drivers: readonly RuntimeDriver[],
+  generic: GenericIds = {},
+  probeTroubles: ReadonlyMap<string, string> = new Map(),
+): Promise<NodeDescription> {
   const { hostname, os, arch, pid, ...own } = thisHost()
   // The tasks of a remote driver use none of this host's processors and memory.
   const { cpus, memoryBytes } = (await drivers.find(({ abilities }) => abilities?.includes('remote'))?.describe()) ?? own
   const resources = { cpuNanos: Math.round(cpus * 1e9), memoryBytes }
-  const statuses = drivers.flatMap((driver) =>
-    driver.attach && driver.status ? [[driver.name, bounded(driver.status())] as const] : [],
-  )
+  const statuses = drivers.flatMap((driver) => {
+    const status = driver.attach && driver.status?.()
+    const warning = [probeTroubles.get(driver.name), status?.warning].filter(Boolean).join('; ')
+    return status || warning ? [[driver.name, bounded({ ...status, warning })] as const] : []
+  })
   const driverAbilities = declarationsOf(drivers)
   const counts = Object.entries(generic).map(([kind, ids]) => [kind, ids.length] as const)
   return {
@@ -31,11 +37,12 @@ export async function describeNode(drivers: readonly RuntimeDriver[], generic: G
 }
 
 /** Managers refuse a whole registration for one text that is too long. */
-function bounded({ runtime, trouble, namesObstacle, allowsPrivileged }: DriverStatus): DriverStatus {
+function bounded({ runtime, trouble, warning, namesObstacle, allowsPrivileged }: DriverStatus): DriverStatus {
   const line = (text: string): string => text.replaceAll('\0', ' ').slice(0, 255)
   return {
     ...(runtime && { runtime: line(runtime) }),
     ...(trouble && { trouble: line(trouble) }),
+    ...(warning && { warning: line(warning) }),
     ...(namesObstacle && { namesObstacle: line(namesObstacle) }),
     ...(allowsPrivileged !== undefined && { allowsPrivileged }),
   }

@@ -57,6 +57,7 @@ const helloSchema = v.object({
           v.object({
             runtime: v.exactOptional(short),
             trouble: v.exactOptional(short),
+            warning: v.exactOptional(short),
             namesObstacle: v.exactOptional(short),
             allowsPrivileged: v.exactOptional(v.boolean()),
           }),

@@ -120,7 +120,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   const reportFiles = filesReporter(caller, peer.id)
   peer.agent = new Agent({
     node: peer.id,
-    description: () => describeNode(peer.options.drivers, peer.options.genericResources),
+    description: (probeTroubles) => describeNode(peer.options.drivers, peer.options.genericResources, probeTroubles),
     generic: peer.options.genericResources,
     address: () => peer.known().address,
     drivers: peer.options.drivers,

@@ -27,7 +27,9 @@ export function nodeRow(node: Node): NodeRow {
   const { cpuNanos = 0, memoryBytes = 0 } = node.description?.resources ?? {}
   const capacity = { cpus: cpuNanos / 1e9, memoryBytes }
   const role = node.raft === 'learner' ? 'learner' : node.role
-  const hasDriverTrouble = Object.values(node.description?.driverStatus ?? {}).some(({ trouble }) => trouble !== undefined)
+  const hasDriverTrouble = Object.values(node.description?.driverStatus ?? {}).some(
+    ({ trouble, warning }) => (trouble ?? warning) !== undefined,
+  )
   const labels = labelTexts(node.labels)
   const facts = description ? [description.hostname, `${description.os} ${description.arch}`] : []
   if (description?.software) facts.push(`skein ${description.software.version}`)

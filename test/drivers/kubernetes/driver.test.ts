@@ -209,19 +209,31 @@ t.test('a log that is read again has each line once, and a refusal is shown in i
   t.equal(text, ['a', long, '', 'end', ''].join('@2030-01-01T00:00:00.000Z\n'))
 })
 
-t.test('a probe that does not reach its pod has no result, but a missing right fails it', async (t) => {
+t.test('a probe that does not reach its pod has no result', async (t) => {
   const { api, start } = await setUp(t)
   const unit = await start()
-  const probe = async (signal = never) => unit.exec?.(['true'], { signal, isProbe: true })
-  api.refuse('GET pods/exec', 403, forbidden('get', 'pods/exec'))
-  await t.rejects(probe(), /cannot get resource "pods\/exec"/)
-  api.refuse('GET pods/exec', 429, 'later')
-  await t.rejects(probe(), { code: 'ERR_SKEIN_UNREACHABLE' })
-  t.equal(unit.wasPausedWithin?.(60_000), false)
+  let delay: string | undefined
+  const probe = async (signal = never) => unit.exec?.(['true'], { signal, isProbe: true, onDelay: (why) => (delay = why) })
+  for (const status of [400, 403, 429, 500]) {
+    api.refuse('GET pods/exec', status, 'the reason')
+    await t.rejects(probe(), { code: 'ERR_SKEIN_UNREACHABLE', message: /the reason/ })
+  }
   const timeout = new AbortController()
   api.overrides.set('GET pods/exec', () => timeout.abort() ?? true)
   await t.rejects(probe(timeout.signal))
-  t.equal(unit.wasPausedWithin?.(60_000), true)
+  t.match(delay, /kubelet of .* does not answer/)
+})
+
+t.test('without the right to budgets, pods still run, and the node names the right while a service needs it', async (t) => {
+  const { api, driver, start } = await setUp(t)
+  for (const verb of ['PATCH', 'LIST'])
+    api.refuse(`${verb} poddisruptionbudgets`, 403, forbidden('patch', 'poddisruptionbudgets'))
+  driver.setBudgets?.(new Map([['web', 1]]))
+  await start()
+  t.match(await eventually('the node warns', () => driver.status?.().warning), /minRunning: .* on poddisruptionbudgets/)
+  t.equal(driver.status?.().trouble, undefined)
+  driver.setBudgets?.(new Map())
+  await eventually('the warning ends', () => driver.status?.().warning === undefined)
 })
 
 t.test('one call of the metrics API measures all pods', async (t) => {
