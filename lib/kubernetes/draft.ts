@@ -3,6 +3,7 @@
 import { isLabelValue, plainName } from '../drivers/kubernetes/pod-names.js'
 import type { Texts } from '../drivers/kubernetes/pod-types.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../model/service.js'
+import type { SpecPromises } from '../model/spec-promises.js'
 import type { ExportInput, ExportNote, Manifest } from './input.js'
 
 const apiVersions = {
@@ -27,6 +28,7 @@ export interface App {
   readonly name: string
   readonly spec: ServiceSpec
   readonly resolved: ResolvedServiceSpec
+  readonly promises: SpecPromises
   /** It runs to its end: it is a job, or a command that is never restarted and serves nothing. */
   readonly isJob: boolean
 }

@@ -8,6 +8,7 @@ import { variableOf } from '../model/port.js'
 import { withPorts } from '../model/resolve-ports.js'
 import { resolveServiceSpec } from '../model/resolve-service.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../model/service.js'
+import { promisesOf } from '../model/spec-promises.js'
 import { withServiceFacts } from '../model/task-templates.js'
 import { addAutoscaler, addBudget } from './autoscale.js'
 import { type App, Draft } from './draft.js'
@@ -86,7 +87,13 @@ function appsOf(draft: Draft): readonly App[] {
     const { mode, restart, ports, task } = resolved
     const serves = ports ?? task.health ?? task.ready ?? spec.autoscale ?? exposed?.get(spec.name)?.[0]
     const isJob = mode.job !== undefined || (restart.when === 'none' && !mode.isGlobal && serves === undefined)
-    return { name: names.get(spec) as string, spec, resolved: { ...resolved, task: withServiceFacts(resolved) }, isJob }
+    return {
+      name: names.get(spec) as string,
+      spec,
+      resolved: { ...resolved, task: withServiceFacts(resolved) },
+      promises: promisesOf(spec),
+      isJob,
+    }
   })
 }
 

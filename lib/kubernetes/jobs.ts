@@ -62,7 +62,7 @@ export function addPreDeploy(parts: Parts, owner: App): void {
   if (preDeploy === undefined) return
   const { command, env, timeoutMs = specFields.preDeploy.fields.timeoutMs.default } = preDeploy
   const { resolved } = resolveServiceSpec(oneOffSpec({ id: owner.spec.name, spec: owner.spec }, command, env))
-  const app = { name: `${plainName(owner.name, 43)}-pre-deploy`, spec: owner.spec, resolved, isJob: true }
+  const app = { ...owner, name: `${plainName(owner.name, 43)}-pre-deploy`, resolved, isJob: true }
   const spec = {
     backoffLimit: patientRetries,
     activeDeadlineSeconds: seconds(timeoutMs),

@@ -3,9 +3,9 @@
 import { posix } from 'node:path'
 import { podSpecOf } from '../drivers/kubernetes/pod.js'
 import { unlessEmpty } from '../drivers/kubernetes/pod-names.js'
-import { numericId } from '../drivers/kubernetes/pod-security.js'
 import type { App, Draft } from './draft.js'
 import { annotationsFrom } from './labels.js'
+import { claimAccessOf, initContainersOf } from './ownership.js'
 import type { Payloads } from './payloads.js'
 import { placementOf } from './placement.js'
 import { probesOf } from './probes.js'
@@ -52,7 +52,6 @@ export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, ow
   const checksum = payloads.checksum(
     allVolumes.flatMap(({ configMap }) => (configMap as { name: string } | undefined)?.name ?? []),
   )
-  const [user, gid = user] = task.container?.user?.split(':') ?? []
   const container = {
     name,
     image: images.get(image) ?? image,
@@ -77,11 +76,11 @@ export function podTemplateOf(parts: Parts, app: App, restartPolicy?: string, ow
     },
     spec: {
       restartPolicy,
+      initContainers: initContainersOf(draft, app, mounted.folders, container),
       containers: [container],
       volumes: unlessEmpty(allVolumes),
       ...settings,
-      // A new claim belongs to root, whereas Docker gives a new volume the owner of the image's directory.
-      securityContext: { ...securityContext, fsGroup: (mounted.hasClaims && numericId(gid)) || undefined },
+      securityContext: { ...securityContext, ...claimAccessOf(draft, app, mounted.folders) },
       ...placementOf(draft, app, apps, beside),
     },
   }

@@ -19,7 +19,16 @@ export interface Mounted {
   readonly mounts: VolumeMount[]
   /** The `volumeClaimTemplates` of a StatefulSet. */
   readonly templates: object[]
-  hasClaims: boolean
+  readonly folders: DataFolder[]
+}
+
+/** A mounted folder that starts empty, and that Kubernetes creates for root. */
+export interface DataFolder {
+  /** The mount's path in the spec. */
+  readonly at: string
+  readonly mount: VolumeMount
+  readonly isClaim: boolean
+  readonly users: ReadonlySet<App>
 }
 
 /** Data that outlives pods. */
@@ -27,6 +36,8 @@ interface Store {
   readonly source: string
   readonly users: Set<App>
   isShared: boolean
+  /** All replicas of a service see the same data. */
+  readonly isCommon: boolean
   claim?: string
 }
 
@@ -42,18 +53,25 @@ export class Storage {
   constructor(draft: Draft, apps: readonly App[], payloads: Payloads) {
     this.#draft = draft
     this.#payloads = payloads
-    const uses = apps.flatMap((app) => (app.resolved.task.mounts ?? []).map((mount) => ({ app, mount })))
+    const uses = apps.flatMap((app) =>
+      (app.resolved.task.mounts ?? []).map((mount, at) => ({ app, mount, promise: app.promises.mounts[at] })),
+    )
     for (const { mount } of uses) {
       const isFolder = (mount.type === 'files' || this.#isLocal(mount)) && !this.#isFile(mount)
       if (isFolder && !mount.readOnly) this.#written.add(mount.source)
     }
-    for (const { app, mount } of uses) {
+    for (const { app, mount, promise } of uses) {
       const source = this.#storeOf(mount)
       if (source === undefined) continue
-      const store = this.#stores.get(source) ?? { source, users: new Set(), isShared: false }
+      const store = this.#stores.get(source) ?? {
+        source,
+        users: new Set(),
+        isShared: false,
+        isCommon: promise?.isCommon === true,
+      }
       this.#stores.set(source, store)
       store.users.add(app)
-      store.isShared ||= mount.type !== 'tmpfs' && mount.shared === true
+      store.isShared ||= promise?.tie === 'shared'
     }
     for (const store of this.#stores.values()) if (!store.isShared && !isForEachPod(store)) this.#join(store)
   }
@@ -73,7 +91,7 @@ export class Storage {
 
   /** @param taken The names of the pod's other volumes. */
   mountsOf(app: App, taken: readonly string[]): Mounted {
-    const mounted: Mounted = { volumes: [], mounts: [], templates: [], hasClaims: false }
+    const mounted: Mounted = { volumes: [], mounts: [], templates: [], folders: [] }
     const names = new Map<string, string>(taken.map((name) => [name, '']))
     for (const [index, mount] of (app.resolved.task.mounts ?? []).entries()) {
       const at = `task.mounts[${index}]`
@@ -85,8 +103,10 @@ export class Storage {
         mounted.templates.push({ metadata: { name, ...template.metadata }, spec: template.spec })
       else if (!names.has(name)) mounted.volumes.push({ name, ...source })
       names.set(name, identity)
-      mounted.hasClaims ||= template !== undefined || 'persistentVolumeClaim' in source
-      mounted.mounts.push({ name, mountPath: mount.target, readOnly: mount.readOnly || undefined, ...settings })
+      const made = { name, mountPath: mount.target, readOnly: mount.readOnly || undefined, ...settings }
+      mounted.mounts.push(made)
+      const users = this.#stores.get(this.#storeOf(mount) ?? '')?.users
+      if (users !== undefined) mounted.folders.push({ at, mount: made, isClaim: !('hostPath' in source), users })
       if (hasTemplate(mount.target) || (mount.type === 'bind' && hasTemplate(mount.source)))
         this.#draft.note(app, at, 'Kubernetes fills in no template in a path')
     }
@@ -166,7 +186,8 @@ export class Storage {
       const needs = store.isShared ? 'its StorageClass must offer ReadWriteMany' : 'its pods are kept on one node'
       draft.note(app, at, `${store.claim} is a claim ${empty}; ${needs}; check the size, and copy the data`)
     }
-    if (hasTemplate(store.source)) draft.note(app, at, `the template is not filled in, so all pods share ${store.claim}`)
+    if (fitsStatefulSet(store)) draft.note(app, at, carryOverWords(app, wanted, store.claim))
+    if (!store.isCommon) draft.note(app, at, `the template is not filled in, so all pods share ${store.claim}`)
     return { wanted: store.claim, source: { persistentVolumeClaim: { claimName: store.claim } }, subPath }
   }
 
@@ -219,8 +240,20 @@ interface Translated extends Omit<VolumeMount, 'name' | 'mountPath'> {
   readonly template?: { readonly metadata: object; readonly spec: object }
 }
 
+/** Replicas that share their data need one claim. */
+function isForEachPod(store: Store): boolean {
+  const isAlone = ({ spec, resolved }: App): boolean => (spec.autoscale?.max ?? resolved.mode.replicas) <= 1
+  return fitsStatefulSet(store) && (!store.isCommon || [...store.users].every(isAlone))
+}
+
+function carryOverWords({ name }: App, volume: string, claim: string): string {
+  const earlier = `an export of one replica, or by skein 0.5.0, gave each pod a claim ${volume}-${name}-N`
+  const steps = `save it with kubectl cp, run kubectl delete statefulset ${name}, apply, and copy it into a new pod`
+  return `the replicas share the claim ${claim}; ${earlier}; to carry that data over, ${steps}`
+}
+
 /** Only a StatefulSet gives each pod a claim. A pre-deploy Job could not mount such a claim. */
-function isForEachPod({ source, users, isShared }: Store): boolean {
+function fitsStatefulSet({ source, users, isShared }: Store): boolean {
   const [app] = users
   if (app === undefined || users.size > 1 || app.isJob || app.resolved.mode.isGlobal) return false
   return app.spec.preDeploy === undefined && (hasTemplate(source) || !isShared)

@@ -13,7 +13,8 @@ export function dataSwitchWarnings(from: ServiceSpec | undefined, to: ServiceSpe
   })
 }
 
-function placeOf(mount: Mount): string {
+/** Names the data of a mount, for messages. */
+export function placeOf(mount: Mount): string {
   if (mount.type === 'files') return mount.copy === undefined ? `the sent ${mount.source}` : `the copy ${copyPathOf(mount.copy)}`
   if (mount.type === 'bind') return `the node's ${mount.source}`
   return mount.type === 'volume' && mount.source !== undefined ? `the volume ${mount.source}` : 'a temporary directory'

@@ -97,7 +97,7 @@ function finderOf(routes: readonly Route[]): (key: string) => Route | undefined 
   return (key) => index.find(placeOf(key).host, placeOf(key).path)?.route
 }
 
-function guardsOf(route: Route): readonly Guard[] {
+export function guardsOf(route: Route): readonly Guard[] {
   return (Object.keys(route) as Guard[]).filter((name) =>
     name === 'guardPrefix' ? route.guardPrefix && isGuarded(route) : isRestricted({ [name]: route[name] }),
   )

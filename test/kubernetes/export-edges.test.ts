@@ -102,3 +102,48 @@ t.test('a running stack has the names of its file, and its sent files come from 
   t.same(ids, ['ConfigMap/page', 'Deployment/web', 'Service/web'])
   t.match(said, 'kubectl create configmap web-nginx-conf --from-file=nginx.conf=/s/nginx.conf')
 })
+
+t.test('replicas keep sharing a volume, and a single replica keeps its own claim', async (t) => {
+  const on = (volume: string, replicas: number) => ({ image, volumes: [`${volume}:/data`], deploy: { replicas } })
+  const volumes = { a: {}, b: {}, c: { name: 'c-{{.Task.Slot}}' } }
+  const { ids, get, said } = await exportIn(
+    dirOf(t, { services: { one: on('a', 1), two: on('b', 2), each: on('c', 2) }, volumes }),
+  )
+  t.same(
+    ids.filter((id) => !id.startsWith('Service/')),
+    ['StatefulSet/one', 'PersistentVolumeClaim/b', 'Deployment/two', 'StatefulSet/each'],
+  )
+  t.equal(get('StatefulSet/one').spec.volumeClaimTemplates[0].metadata.name, 'a')
+  t.match(said, /a claim b-two-N; to carry that data over/)
+})
+
+t.test('a user without root can write its volumes', async (t) => {
+  const services = {
+    plain: { image, volumes: ['a:/data'] },
+    owner: { image, user: '7:8', volumes: ['b:/data'] },
+    all: { image, user: '7', volumes: ['c:/data'], deploy: { mode: 'global' } },
+    root: { image, user: 'root', volumes: ['d:/data'] },
+  }
+  const { get } = await exportIn(dirOf(t, { services, volumes: { a: {}, b: {}, c: {}, d: {} } }))
+  const accessOf = (id: string) => {
+    const { securityContext, initContainers: [init] = [] } = get(id).spec.template.spec
+    return [securityContext.fsGroup, init && `${init.securityContext.runAsUser}: ${init.command.join(' ')}`]
+  }
+  t.strictSame(accessOf('StatefulSet/plain'), [1000, undefined])
+  t.strictSame(accessOf('StatefulSet/owner'), [8, '7: mkdir -p -m 775 /volumes/b/data'])
+  t.strictSame(accessOf('DaemonSet/all'), [undefined, '0: chown 7:7 /volumes/c'])
+  t.strictSame(accessOf('StatefulSet/root'), [undefined, undefined])
+})
+
+t.test('a running stack hides the variables that repeat a secret, and promises no Ingress without a route', async (t) => {
+  const world = fakeWorld()
+  world.state.secrets = [{ ...meta('key'), name: 's_key', labels: {} }]
+  world.state.calls.push({ verb: 'secrets.create', args: ['s_key', 'hush-hush-hush\n'] })
+  const task = { image, secrets: ['s_key'], env: { URL: 'db://u:hush-hush-hush@db', SAME: 'hush-hush-hush', PLAIN: 'kept' } }
+  const labels = { [stackLabel]: 's', 'traefik.enable': 'true' }
+  world.state.services = [fakeService('s_web', { spec: { name: 's_web', labels, task, note: '{}' } })]
+  const { yaml, said } = await exportIn(world, 's')
+  t.notMatch(yaml + said, 'hush')
+  t.match(yaml, 'kept')
+  t.match(said, /gets no Ingress.*with -c/)
+})

@@ -1,4 +1,5 @@
 /** `skein stack export --kubernetes`. The manifests go to stdout, and the notes and commands to stderr. */
+
 import { relative } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import { firstNames, namesUsed, withGenerations } from '../../compose/generations.js'
@@ -7,8 +8,10 @@ import type { ExportInput, ExportNote, LocalPath, PayloadOrigin } from '../../ku
 import { hiddenValue } from '../../model/hidden.js'
 import { isOneOff } from '../../model/one-off.js'
 import type { PayloadKind } from '../../model/payload.js'
+import { stackLabel } from '../../model/stack-label.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { readLocalFiles } from '../local-files.js'
+import { finderOf, repeatedSecrets } from '../repeated-secrets.js'
 import type { Session } from '../session.js'
 import { type FileFlags, filesOf, loadOptions, sayNotes } from './stack-files.js'
 import { servicesOf } from './stack-services.js'
@@ -16,9 +19,6 @@ import { servicesOf } from './stack-services.js'
 interface ExportFlags extends FileFlags {
   readonly registry?: string
 }
-
-/** A shorter secret, such as `postgres`, occurs in texts by chance. It matches only a whole value or file. */
-const soughtBytesMin = 12
 
 interface Source {
   readonly input: ExportInput
@@ -77,17 +77,6 @@ async function fromFiles(session: Session, name: string | undefined, flags: File
   }
 }
 
-function finderOf(secrets: readonly (string | Uint8Array)[]): (data: string | Uint8Array) => boolean {
-  const textOf = (data: string | Uint8Array) => Buffer.from(data).toString('latin1').trim()
-  const values = secrets.map(textOf).filter((value) => value !== '')
-  // A secret may be an env file, which the stack also reads with `env_file`.
-  const wholes = new Set([...values, ...values.flatMap((value) => value.match(/^\w+=.+/gm) ?? [])])
-  return (data) => {
-    const text = textOf(data)
-    return wholes.has(text) || values.some((value) => value.length >= soughtBytesMin && text.includes(value))
-  }
-}
-
 function internalOf(networks: readonly Pick<StackNetwork, 'name' | 'engine'>[]): readonly string[] {
   return networks.flatMap(({ name, engine }) => (engine?.internal ? name : []))
 }
@@ -103,13 +92,22 @@ async function fromCluster(session: Session, stack: string): Promise<Source> {
   const stored = []
   for (const config of used('config')) stored.push(await cluster.configs.get(config, session.call))
   const usedSecrets = used('secret')
-  const secrets = (await cluster.secrets.list({}, session.call)).items.filter(({ name }) => usedSecrets.has(name))
+  const { items: allSecrets } = await cluster.secrets.list({}, session.call)
+  const secrets = allSecrets.filter(({ name }) => usedSecrets.has(name))
   // The stack file knows `NAME-2` as `NAME`.
   const [configNames, secretNames] = [firstNames(stored), firstNames(secrets)]
   const services = running.map((spec) => withGenerations(withGenerations(spec, 'config', configNames), 'secret', secretNames))
   const configs = new Map(stored.map(({ name, data }) => [configNames.get(name) ?? name, data]))
+  const sought = allSecrets.filter(({ name, labels }) => usedSecrets.has(name) || labels[stackLabel] === stack)
+  const holdsSecret = finderOf(await repeatedSecrets(cluster, sought, { services, configs }, session.call))
   return {
-    input: { stack, services, configs, internalNetworks: internalOf((await cluster.networks.list({}, session.call)).items) },
+    input: {
+      stack,
+      services,
+      configs,
+      holdsSecret,
+      internalNetworks: internalOf((await cluster.networks.list({}, session.call)).items),
+    },
     say(notes) {
       for (const { service, path, why } of notes) session.output.say(`${service}${path === '' ? '' : `  ${path}`}: ${why}`)
     },
