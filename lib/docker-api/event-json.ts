@@ -87,7 +87,7 @@ export function isWanted(event: DockerEvent, filters: Filters<(typeof eventTerms
   const { name, image = '' } = attributes
   return (
     filters.exact('type', type) &&
-    filters.exact('event', action) &&
+    filters.exact('event', action, action.replace(/:.*/, '')) &&
     filters.exact('scope', scopeOf(event)) &&
     filters.labels('label', attributes) &&
     filters.exact('image', image, image.replace(/@.*/, ''), image.replace(/(?::[^:/]*)?(?:@.*)?$/, '')) &&

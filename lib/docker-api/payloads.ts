@@ -1,10 +1,12 @@
 /** `/secrets` and `/configs`. */
+
 import { isSkeinError } from '../base/errors.js'
 import type { Call } from '../contract/call.js'
 import type { Configs, Secret, Secrets } from '../contract/payloads.js'
 import type { PayloadKind } from '../model/payload.js'
 import { bytes, mapOf, string, struct } from './decode.js'
 import { notFound, outOfSequence, rpcError, unsupported } from './errors.js'
+import { labelsForData } from './generations.js'
 import { usersIn } from './in-use.js'
 import { metaOf } from './meta.js'
 import { type ApiRequest, type ApiWorld, empty, json, type Route, route } from './route.js'
@@ -81,15 +83,14 @@ function routesOf({ cluster, rights, logger }: ApiWorld, kind: PayloadKind, payl
   async function update({ ref, query, body, call }: ApiRequest) {
     const { Name, Labels = {}, Data } = await body(payloadSpec)
     const version = query.version(kind)
-    const { id, name, data }: Payload = await payloads.get(ref, call)
-    const isSame = async (given: Uint8Array): Promise<boolean> =>
-      data === undefined ? await cluster.secrets.matches(id, given, call) : Buffer.compare(data, given) === 0
-    if (Name !== name || (Data !== undefined && Data.length > 0 && !(await isSame(Data))))
-      throw rpcError('InvalidArgument', 'only updates to Labels are allowed')
+    const first = await payloads.get(ref, call)
+    const { id, name } = first
+    const added = Data?.length ? await labelsForData(cluster, kind, first, Data, call) : {}
+    if (Name !== name || added === undefined) throw rpcError('InvalidArgument', 'only updates to Labels are allowed')
     await turns.take(id, async () => {
       const now = await payloads.get(id, call)
       if (now.version !== version) throw outOfSequence()
-      const labels = labelChange(now.labels, Labels)
+      const labels = labelChange(now.labels, { ...Labels, ...added })
       // Each `docker stack deploy` sends every secret and config again, and should leave no trace if nothing differs.
       const isChanged = Object.entries(labels).some(([label, value]) => now.labels[label] !== value)
       if (isChanged) await payloads.update(id, { labels }, call)

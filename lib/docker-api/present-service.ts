@@ -46,6 +46,12 @@ export function hasPrevious({ previous, rollout, updatedAt }: Service): boolean 
   return previous !== undefined && !(rollout?.rollback?.isAutomatic && rollout.startedAt >= updatedAt)
 }
 
+/** True if a waiting client would take the end of an earlier rollout for the outcome of its own deploy. A write clears the status. */
+export function hasMisleadingStatus(service: Service): boolean {
+  const state = updateStatusOf(service)?.State
+  return state === 'rollback_completed' || (state === 'completed' && service.running < service.desired)
+}
+
 const messages: Readonly<Record<string, string>> = {
   updating: 'update in progress',
   completed: 'update completed',

@@ -19,13 +19,13 @@ export class Query {
     return !['', '0', 'no', 'false', 'none'].includes(this.text(name).trim().toLowerCase())
   }
 
-  /** Seconds since 1970 with an optional fraction. Undefined if the parameter is absent or 0. @throws {DockerError} 400 */
+  /** Seconds since 1970 with an optional fraction. Undefined if the parameter is absent, 0 or negative. @throws {DockerError} 400 */
   time(name: string): Date | undefined {
     const text = this.text(name)
-    if (!/^(?:\d{1,12}(?:\.\d*)?)?$/.test(text))
+    if (!/^(?:-?\d{1,12}(?:\.\d*)?)?$/.test(text))
       throw badRequest(`invalid value for "${name}": expected seconds since 1970, got ${JSON.stringify(text)}`)
     const [seconds, fraction = ''] = text.split('.')
-    return Number(text) === 0 ? undefined : new Date(Number(seconds) * 1000 + Number(fraction.padEnd(3, '0').slice(0, 3)))
+    return Number(text) <= 0 ? undefined : new Date(Number(seconds) * 1000 + Number(fraction.padEnd(3, '0').slice(0, 3)))
   }
 
   /** The version that an update of an object must name. @throws {DockerError} 400 */

@@ -1,7 +1,9 @@
 /** Every noun of the API, in the order in which paths are tried. */
+
 import { containerRoutes } from './containers/routes.js'
 import { distributionRoutes } from './distribution.js'
 import { eventRoutes } from './events.js'
+import { inventoryRoutes } from './inventory.js'
 import { networkRoutes } from './networks.js'
 import { nodeRoutes } from './nodes.js'
 import { payloadRoutes } from './payloads.js'
@@ -21,6 +23,7 @@ const nouns: readonly ((world: ApiWorld) => readonly Route[])[] = [
   containerRoutes,
   payloadRoutes,
   networkRoutes,
+  inventoryRoutes,
   eventRoutes,
   distributionRoutes,
   // The refusals match whole families of paths, so they come last.

@@ -11,13 +11,16 @@ import { hasRollouts } from '../model/rollout-policy.js'
 import { guardWarnings } from '../model/route-guards.js'
 import type { ServiceSpec } from '../model/service.js'
 import { haveSameTemplate } from '../model/spec-settings.js'
+import { stackLabel } from '../model/stack-label.js'
 import { string, struct } from './decode.js'
 import { outOfSequence, rpcError } from './errors.js'
-import { hasPrevious } from './present-service.js'
+import { withSentGenerations } from './generations.js'
+import { hasMisleadingStatus, hasPrevious } from './present-service.js'
 import { storeLogin } from './registry-auth.js'
 import type { ApiRequest, ApiWorld } from './route.js'
 import { noteOf } from './service-spec/note.js'
 import { platformWarnings, withNodeNames } from './service-spec/placement.js'
+import { changedRouteLabels, promiseWarnings, refuseStaleRoutes, splitFolderWarnings } from './service-spec/promises.js'
 import { withNames } from './service-spec/references.js'
 import { type DockerSpec, readDockerSpec } from './service-spec/shape.js'
 import { type Translation, toSkein } from './service-spec/translate.js'
@@ -43,19 +46,28 @@ export async function updateService(world: ApiWorld, request: ApiRequest): Promi
   const { sent, isEcho } = await readSent(world, request)
   const was = await unchangedService(world, request)
   if ((sent.Name ?? was.name) !== was.name) throw rpcError('Unimplemented', 'renaming services is not supported')
-  const translation = toSkein({ Name: was.name, ...sent }, was, { isEcho })
+  const translation = toSkein({ Name: was.name, ...sent }, was, { isEcho, mustWrite: hasMisleadingStatus(was) })
   const [mode = 'Replicated'] = Object.keys(sent.Mode ?? {})
   if (mode !== dockerModes[modeName(was.spec.mode)]) throw rpcError('Unimplemented', 'service mode change is not allowed')
   const { spec, warnings } = await prepare(world, request, sent, translation, was.spec)
+  const ofPromises = isEcho ? [] : promiseWarnings(was.spec, spec)
   const isForced = sent.TaskTemplate?.ForceUpdate !== (noteOf(was.spec).sent.TaskTemplate?.ForceUpdate ?? 0)
+  // An echo does not ask for another of skein's own builds, which may be the one that was rolled back.
+  const readsTag = isForced || !(isDeepStrictEqual(spec.task, was.spec.task) || (isEcho && spec.task.localImage?.stored))
   // Swarm takes any new image, and lets the update fail by its `FailureAction`.
   const options = { ...request.call, acceptMissingImage: spec.task.image !== was.spec.task.image }
   const now = await services
-    .replace(was.id, isForced ? withImageAsSent(spec, sent) : spec, was.version, options)
+    .replace(was.id, readsTag ? withImageAsSent(spec, sent) : spec, was.version, options)
     .catch((error: unknown) => inSwarmWords(world, error))
   // No signal: a client that leaves now must not record the counter without its restart.
   if (isForced && isDeepStrictEqual(now.spec.task, was.spec.task)) await services.restart(was.id)
-  return warnings
+  return [...warnings, ...ofPromises, ...(isForced ? [] : jobWarnings(was, now))]
+}
+
+/** Swarm runs a job at every update, and the docker command reports the last run as if it were new. */
+function jobWarnings(was: Service, { name, job, specVersion }: Service): Warnings {
+  if (specVersion !== was.specVersion || (job?.state !== 'succeeded' && job?.state !== 'failed')) return []
+  return [`the job ${name} is unchanged, and does not run again; to run it, use \`docker service update --force ${name}\``]
 }
 
 /** Swarm undoes the last write, whatever that has changed. skein's own rollback would go to the last good version. */
@@ -93,10 +105,11 @@ async function readSent({ cluster }: ApiWorld, { body, call }: ApiRequest): Prom
   if (Mode === 'dnsrr' && Ports.some(({ PublishMode }) => PublishMode === 'ingress'))
     throw rpcError('InvalidArgument', "EndpointSpec: port published with ingress mode can't be used with dnsrr mode")
   const networks = spec.TaskTemplate?.Networks === undefined ? [] : (await cluster.networks.list({}, call)).items
-  return { sent: withNames(spec, networks), isEcho: Boolean(readRuntime(given, '').TaskTemplate?.Runtime) }
+  const [sent, isEcho] = [withNames(spec, networks), Boolean(readRuntime(given, '').TaskTemplate?.Runtime)]
+  return { sent: isEcho ? sent : await withSentGenerations(cluster, sent, call), isEcho }
 }
 
-/** A forced update looks the tag up again, as Swarm's nodes do when they start the new tasks. */
+/** An update that replaces the tasks looks the tag up again, as Swarm's nodes do when they start the new tasks. */
 function withImageAsSent(spec: ServiceSpec, sent: DockerSpec): ServiceSpec {
   const { localImage: _pin, ...task } = spec.task
   const image = sent.TaskTemplate?.ContainerSpec?.Image
@@ -114,8 +127,20 @@ async function prepare(
   const { Constraints, Platforms } = sent.TaskTemplate?.Placement ?? {}
   const nodes = (Constraints ?? Platforms) ? (await world.reads.get('nodes', () => world.cluster.nodes.list())).items : []
   const spec = withNodeNames(translation.spec, was, nodes)
+  const ofStack = await checkInStack(world, spec, was)
   const ofLogin = await storeLogin(world, request, spec)
-  return { spec, warnings: [...translation.warnings, ...platformWarnings(sent, spec, nodes), ...ofLogin] }
+  return { spec, warnings: [...translation.warnings, ...platformWarnings(sent, spec, nodes), ...ofStack, ...ofLogin] }
+}
+
+/** Reads the stack's services only for a write that can concern them. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
+async function checkInStack({ cluster, reads }: ApiWorld, spec: ServiceSpec, was: ServiceSpec | undefined): Promise<Warnings> {
+  const name = (was ?? spec).labels?.[stackLabel]
+  const hasNewBind = spec.task.mounts !== was?.task.mounts && spec.task.mounts?.some(({ type }) => type === 'bind')
+  const isConcerned = name !== undefined && (hasNewBind || (was && changedRouteLabels(was, spec).length > 0))
+  const services = isConcerned ? (await reads.get('services', () => cluster.services.list())).items : []
+  const stack = services.map((each) => each.spec).filter(({ labels }) => labels?.[stackLabel] === name)
+  if (was !== undefined) refuseStaleRoutes(was, spec, stack)
+  return splitFolderWarnings(spec, stack)
 }
 
 async function inSwarmWords({ cluster }: ApiWorld, error: unknown): Promise<never> {

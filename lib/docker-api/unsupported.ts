@@ -35,7 +35,7 @@ const refused: readonly (readonly [patterns: string, what: string, instead: stri
   ['* /containers/{id}/attach, GET /containers/{id}/attach/ws', 'attaching', 'use `docker exec` or `skein task exec`'],
   ['GET /containers/{id}/top, GET /containers/{id}/changes', 'this view of a container', 'use `skein task exec` or `skein top`'],
   [
-    'POST /containers/{name}, DELETE /containers/{name}',
+    'POST /containers/{name}',
     'changes of single containers',
     'change their service with `skein service update`, `skein service restart` or `skein service scale`',
   ],
@@ -46,13 +46,13 @@ const refused: readonly (readonly [patterns: string, what: string, instead: stri
   ],
   [
     '* /images/{name}',
-    'images',
+    'this use of images',
     'nodes pull what their tasks need; use `skein image push`, `skein image ls` or `skein image rm`',
   ],
   ['POST /auth', 'logins', 'use `skein registry login`'],
   [
     '* /volumes, * /volumes/{name}',
-    'volumes',
+    'changes of volumes',
     'a service creates those that it mounts; use `skein volume ls` or `skein volume rm`',
   ],
   [
@@ -69,7 +69,6 @@ export function unsupportedRoutes(): readonly Route[] {
   return [
     // `docker inspect NAME` tries each kind of object in turn, and only a 404 lets it go on.
     refusal('GET /images/{name}/json', () => new DockerError(404, 'No such image; `skein image ls` lists those of the cluster')),
-    refusal('GET /volumes/{name}', () => new DockerError(404, 'no such volume; `skein volume ls` lists those of the cluster')),
     refusal('GET /plugins/{name}/json', () => new DockerError(404, 'plugin not found')),
     route('GET /plugins', async () => json([])),
     ...ofSwarm.map(([pattern, status, words]) => refusal(pattern, () => new DockerError(status, words))),

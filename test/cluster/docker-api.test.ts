@@ -57,8 +57,8 @@ t.test('the cluster is an active swarm, whose own commands are refused with skei
     'POST /containers/create',
     'POST /containers/a/stop',
     'POST /build',
-    'GET /images/json',
-    'GET /volumes',
+    'POST /images/create',
+    'POST /volumes/create',
   ])
     t.match(await api.ask(line), { status: /^(?:409|501|503)$/, body: { message: /`skein \w+/ } }, line)
 })

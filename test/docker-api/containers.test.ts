@@ -1,6 +1,6 @@
 import t from 'tap'
 import { chosen, meant, terms } from '../../lib/docker-api/containers/choose.js'
-import { actionsOf } from '../../lib/docker-api/containers/events.js'
+import { actionsOf, healthChangeOf } from '../../lib/docker-api/containers/events.js'
 import { ExecBook } from '../../lib/docker-api/containers/exec-book.js'
 import { type Container, containerOf } from '../../lib/docker-api/containers/identity.js'
 import { lineBytes, logAskOf } from '../../lib/docker-api/containers/log-format.js'
@@ -187,4 +187,23 @@ t.test('the book of commands forgets the oldest that do not run', async (t) => {
 t.test('the log of a task has no notice about another node', async (t) => {
   const isShown = (notice: 'unanswered' | 'cut', node: string) => isAbout({ nodeName: 'h3' }, { notice, node })
   t.same([isShown('unanswered', 'h1'), isShown('unanswered', 'h3'), isShown('cut', '')], [false, true, true])
+})
+
+t.test('each change of health is one event', async (t) => {
+  const eventsOf = (isChecked: boolean, ...steps: string[]) =>
+    steps
+      .map((step) => ({ observed: step.split('|')[0], why: step.split('|')[1] ?? '', desired: 'running' }) as Task)
+      .flatMap((task, at, tasks) => healthChangeOf(tasks[at - 1], task, { isChecked }) ?? [])
+      .join()
+  const [failing, failed] = ['running|fails its health check: no', 'failed|unhealthy after 3 failed probes: no']
+  t.equal(
+    eventsOf(true, 'starting', 'running', failing, failing, 'running', failing, failed),
+    'healthy,unhealthy,healthy,unhealthy',
+  )
+  t.equal(eventsOf(false, 'starting|starting; its health check allows 9 s', 'running', failed), 'healthy,unhealthy')
+  t.equal(eventsOf(false, 'starting', 'running', 'running|fails its health check: its program has exited', 'failed'), '')
+})
+
+t.test("Go's zero time asks for all lines", async (t) => {
+  t.strictSame(logAskOf(new Query('stdout=1&since=-62135596800.000000000')), logAskOf(new Query('stdout=1')))
 })

@@ -96,8 +96,13 @@ export function imageIdOf({ task, template }: Container): string {
 }
 
 /** The cluster does not know whether an image has a check of its own. */
-export function healthOf({ state, task, template: { health } }: Container): 'starting' | 'healthy' | 'unhealthy' | 'none' {
-  if (state !== 'running' || (health?.command ?? health?.http ?? health?.tcp) === undefined) return 'none'
+export function hasHealthCheck({ template: { health } }: Container): boolean {
+  return (health?.command ?? health?.http ?? health?.tcp) !== undefined
+}
+
+export function healthOf(container: Container): 'starting' | 'healthy' | 'unhealthy' | 'none' {
+  const { state, task } = container
+  if (state !== 'running' || !hasHealthCheck(container)) return 'none'
   if (task.observed === 'starting') return 'starting'
   return isFailing({ message: task.why }) && !isUnready({ message: task.why }) ? 'unhealthy' : 'healthy'
 }

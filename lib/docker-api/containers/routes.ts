@@ -1,7 +1,9 @@
 /** Shows the tasks of all nodes as the containers of one engine. */
+
 import { badRequest } from '../errors.js'
 import { type ApiWorld, json, type Route, route } from '../route.js'
 import { chosen, terms } from './choose.js'
+import { endRoutes } from './ends.js'
 import { execRoutes } from './exec.js'
 import { ContainerFinder } from './finder.js'
 import { logRoutes } from './logs.js'
@@ -29,6 +31,7 @@ export function containerRoutes(world: ApiWorld): readonly Route[] {
       return json(detailsOf(container, { address: addressOf(container.task), networks }))
     }),
     statsRoute(world, finder),
+    ...endRoutes(world, finder),
     ...execRoutes(world, finder),
     ...logRoutes(world, finder),
   ]

@@ -1,26 +1,30 @@
 /** Translates mounts. Pure. */
+import { posix } from 'node:path'
 import { type Mount, tmpfsOptionForm } from '../../model/mount.js'
 import { defined, type Lens, type Objections, unlessEmpty, withValue } from './field.js'
+import { hasSameTarget } from './kept-mounts.js'
 import type { DockerMount } from './shape.js'
 
-/** Files that skein sends are not shown, and stay until another mount takes their target. */
+/** Files that skein sends are not shown, and stay. `kept-mounts` decides whether another mount may take their target. */
 export const mounts: Lens<readonly DockerMount[]> = {
   isSet: true,
   show: ({ task }) => unlessEmpty(task.mounts?.flatMap((mount) => showMount(mount) ?? [])),
   apply(spec, sent = [], objections) {
     const { mounts: old = [] } = spec.task
     const next = sent.map((mount) => withOwnSettings(readMount(mount, objections), old))
-    const files = old.filter(({ type, target }) => type === 'files' && !next.some((mount) => mount.target === target))
+    const files = old.filter((each) => each.type === 'files' && !next.some((mount) => hasSameTarget(mount, each)))
     return withValue(spec, 'task.mounts', [...next, ...files])
   },
 }
 
-/** `shared` and `external` describe the data, so they follow its source. */
+/** These settings describe the data, so they follow its source. Without `createSource`, a directory would lose its binding. */
 function withOwnSettings(mount: Mount, old: readonly Mount[]): Mount {
   if (mount.type === 'tmpfs') return mount
-  const was = old.find((each) => each.type === mount.type && each.source === mount.source)
-  const { shared, external } = (was ?? {}) as { readonly shared?: boolean; readonly external?: boolean }
-  return { ...mount, ...defined({ shared, external }) }
+  const was = old.find(
+    (each) => each.type === mount.type && posix.resolve('/', each.source ?? '') === posix.resolve('/', mount.source ?? ''),
+  )
+  const { shared, external, createSource } = (was ?? {}) as Partial<Record<'shared' | 'external' | 'createSource', boolean>>
+  return { ...mount, ...defined({ shared, external, createSource: createSource || undefined }) }
 }
 
 function showMount(mount: Mount): DockerMount | undefined {

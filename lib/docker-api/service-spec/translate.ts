@@ -5,10 +5,11 @@ import type { Service } from '../../contract/service-state.js'
 import { resolveMode } from '../../model/resolve-mode.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { specFields } from '../../model/spec-fields.js'
-import { hasTemplate } from '../../model/task-templates.js'
+import { isCommon } from '../../model/spec-promises.js'
 import { isOnNodeDisk } from '../../model/volume.js'
 import { type Field, objectionsTo, toNanos, valueAt, withValue } from './field.js'
 import { fields } from './fields.js'
+import { withMountsKept } from './kept-mounts.js'
 import { noteOf, noteText } from './note.js'
 import { defaultPace } from './policy-fields.js'
 import { type DockerSpec, readDockerSpec } from './shape.js'
@@ -42,24 +43,28 @@ export interface Translation {
  * The spec for a new service, or for an update of `stored`. An update touches only the fields that change their meaning.
  * @param isEcho The client sends back what it has read. Swarm raises the version even if nothing changes, and such clients wait
  * for that. A client that sends its own spec again, as `docker stack deploy` does, changes nothing.
+ * @param mustWrite Even such a client's unchanged spec counts as a write.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC for a field that guards something which skein cannot guard
  */
-export function toSkein(sent: DockerSpec, stored?: Stored, { isEcho = false } = {}): Translation {
+export function toSkein(sent: DockerSpec, stored?: Stored, { isEcho = false, mustWrite = false } = {}): Translation {
   const was = stored && withCount(stored)
   const warnings: string[] = []
   let spec: ServiceSpec = was ?? { name: '', task: {} }
   for (const field of fields) {
     const value = valueAt(sent, field.path)
     const next = field.apply(spec, value, objectionsTo(field.path, warnings))
-    if (was === undefined || !means(field, was, value)) spec = next
+    // An earlier row may have changed this row's default, as the monitor of updates does for rollbacks.
+    if (was === undefined || !means(field, isEcho ? was : spec, value)) spec = next
   }
+  if (was !== undefined)
+    spec = withMountsKept(was, spec, { ...objectionsTo('TaskTemplate.ContainerSpec.Mounts', warnings), isEcho })
   warnings.push(...sharedVolumeWarnings(spec))
   const { echoes } = noteOf(spec)
   const noted = (count: number): ServiceSpec => ({
     ...(spec.autoscale === undefined ? spec : withValue(spec, 'mode', undefined)),
     note: noteText({ sent, echoes: count }),
   })
-  return { spec: noted(isEcho && isDeepStrictEqual(noted(echoes), stored?.spec) ? echoes + 1 : echoes), warnings }
+  return { spec: noted((isEcho || mustWrite) && isDeepStrictEqual(noted(echoes), stored?.spec) ? echoes + 1 : echoes), warnings }
 }
 
 function withCount({ spec, desired }: Stored): ServiceSpec {
@@ -84,7 +89,7 @@ function sharedVolumeWarnings({ name, mode, task: { mounts = [] } }: ServiceSpec
   return mounts.flatMap((mount) => {
     if (mount.type !== 'volume' || mount.source === undefined || mount.shared || !isOnNodeDisk(mount)) return []
     const { source } = mount
-    if (hasTemplate(source) && /\.(?:Task|Node)\./.test(source)) return []
+    if (!isCommon(mount)) return []
     return `the replicas of ${name} share the volume ${source}, so all run on the node that has its data; for a volume each, name it ${source}-{{.Task.Slot}}`
   })
 }
