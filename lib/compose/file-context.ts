@@ -21,6 +21,8 @@ export interface FileContext extends Omit<Reading, 'findings'> {
   readonly volumes: StackVolumes
   /** What the drivers of the cluster declare. Without it, only the built-in drivers run images. */
   readonly drivers?: Declarations | undefined
+  /** The keys of the services with `build` and a command that are containers, even if the file has no other. */
+  readonly containers?: ReadonlySet<string> | undefined
 }
 
 /** Name in the file → name in the cluster. */

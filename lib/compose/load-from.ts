@@ -4,10 +4,13 @@ import { basename, dirname, join, resolve, sep } from 'node:path'
 import { decodeText } from '../base/decode-text.js'
 import { isError, SkeinError } from '../base/errors.js'
 import { visible } from '../base/visible.js'
-import { abilitiesOf, type Declarations, driverOf } from '../model/driver-abilities.js'
+import { abilitiesOf, type Declarations, defaultImageDriver, driverOf } from '../model/driver-abilities.js'
 import { declarationsForFiles } from '../model/driver-status.js'
 import type { Node } from '../model/node.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../model/payload.js'
+import type { ServiceSpec } from '../model/service.js'
+import type { StackBuild } from './build-settings.js'
+import { containersAmong, type Destination, undecidedIn } from './built-containers.js'
 import { askModel } from './check-spec.js'
 import { type Content, Contents, type ReadFile, whyUnreadable } from './contents.js'
 import { type Enclosure, notEnclosed } from './enclosure.js'
@@ -28,6 +31,9 @@ import { Variables } from './variables.js'
 /** Lists a cluster's nodes, as `async () => (await cluster.nodes.list()).items` does. */
 export type ListNodes = () => Promise<readonly Pick<Node, 'description'>[]>
 
+/** Lists a cluster's services, as `async () => (await cluster.services.list()).items` does. */
+export type ListServices = () => Promise<readonly { readonly spec: ServiceSpec }[]>
+
 /** All that a stack can read. */
 export interface Supply {
   readonly stack: string | undefined
@@ -38,6 +44,15 @@ export interface Supply {
   /** Set for a stack that is given as text. */
   readonly enclosure?: Enclosure
   readonly nodes?: ListNodes | undefined
+  readonly destination?: (() => Promise<Destination>) | undefined
+}
+
+export function destinationOf(nodes: ListNodes | undefined, services: ListServices | undefined): Supply['destination'] {
+  if (nodes === undefined || services === undefined) return undefined
+  return async () => ({
+    hasEngine: (await nodes()).some(({ description }) => description?.drivers.includes(defaultImageDriver)),
+    running: (await services()).map(({ spec }) => spec),
+  })
 }
 
 const stackNameForm = /^[A-Za-z0-9][-_A-Za-z0-9]{0,62}$/
@@ -127,7 +142,7 @@ export async function parseFiles(files: readonly string[], supply: Supply): Prom
   for (const each of files) texts.push({ file: each, text: await readText(each, cwd, read) })
   const named = (text: string): string => (enclosure === undefined ? text : text.replaceAll(join(cwd, sep), ''))
   const file = first === standardInput ? first : named(resolve(cwd, first))
-  return { ...(await readWhole(texts, dir, supply)), files, file, named }
+  return { ...(await readForDestination(texts, dir, supply)), files, file, named }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_STACK */
@@ -171,19 +186,47 @@ export function accepted({
   }
 }
 
+/** Asks the cluster only about a service that may be a process or a container. */
+async function readForDestination(texts: readonly StackText[], dir: string, supply: Supply): Promise<ParsedStack> {
+  const known = new Map<string, Content>()
+  const readWith = (containers: readonly { readonly key: string }[]) =>
+    readWhole(texts, dir, supply, known, new Set(containers.map(({ key }) => key)))
+  const parsed = await readWith([])
+  const undecided = undecidedIn(parsed)
+  if (undecided.length === 0 || supply.destination === undefined) return parsed
+  const buildable = new Set<string>()
+  for (const build of (await readWith(undecided)).builds)
+    if (await hasDockerfile(build, supply.read)) buildable.add(build.service)
+  const candidates = undecided
+    .map((each) => ({ ...each, hasDockerfile: buildable.has(each.name) }))
+    .filter((each) => each.hasDockerfile || each.hasVolumes)
+  if (candidates.length === 0) return parsed
+  return await readWith(containersAmong(candidates, await supply.destination()))
+}
+
+async function hasDockerfile(
+  { context, dockerfile = 'Dockerfile', dockerfileInline }: StackBuild,
+  read: ReadFile,
+): Promise<boolean> {
+  if (dockerfileInline !== undefined) return true
+  const content = await readContent(resolve(context, dockerfile), read)
+  return 'text' in content || !content.isAbsent
+}
+
 /** Reads the stack repeatedly, loading the missing files after each pass, until none is missing. */
 async function readWhole(
   texts: readonly StackText[],
   dir: string,
   { stack, env, read, enclosure, nodes }: Supply,
+  known: Map<string, Content>,
+  containers: ReadonlySet<string>,
 ): Promise<ParsedStack> {
-  const known = new Map<string, Content>()
   let shell = env
   let drivers: Declarations | undefined
   for (;;) {
     const contents = new Contents(known)
     const variables = new Variables(shell, { path: join(dir, '.env'), contents }, enclosure === undefined ? 'warn' : 'refuse')
-    const parsed = readStack(texts, { stack, dir, home: env.HOME, enclosure, variables, contents, drivers })
+    const parsed = readStack(texts, { stack, dir, home: env.HOME, enclosure, variables, contents, drivers, containers })
     const hasOtherDriver = parsed.services.some(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
     if (hasOtherDriver && drivers === undefined && nodes !== undefined) drivers = declarationsForFiles(await nodes())
     else if (contents.wanted.size === 0) {

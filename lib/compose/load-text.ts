@@ -5,7 +5,7 @@ import { invalidOption, refuseUnknown } from '../model/options.js'
 import type { ReadFile } from './contents.js'
 import { notEnclosed, notEnclosedWords } from './enclosure.js'
 import type { Environment } from './interpolate.js'
-import { type ListNodes, loadFrom } from './load-from.js'
+import { destinationOf, type ListNodes, type ListServices, loadFrom } from './load-from.js'
 import { checkVariables, isRecord } from './load-options.js'
 import type { Stack } from './loaded-stack.js'
 
@@ -18,8 +18,10 @@ export interface LoadStackTextOptions {
   readonly files?: Readonly<Record<string, string | Uint8Array>> | undefined
   /** An absolute directory on the nodes, for relative bind mounts and working directories. Without it they are refused. */
   readonly dir?: string | undefined
-  /** Called only if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
+  /** Called if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
   readonly nodes?: ListNodes | undefined
+  /** With `nodes`, lets a new service with a Dockerfile, a command and volumes be a container. Default: only the file decides. */
+  readonly services?: ListServices | undefined
 }
 
 /** Stands in for `dir`. Messages leave it out. */
@@ -30,8 +32,8 @@ const noDirectory = '/(stack)'
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK with every problem, among them each missing file and variable; ERR_SKEIN_INVALID_OPTION
  */
 export async function loadStackText(text: string | readonly string[], options: LoadStackTextOptions): Promise<Stack> {
-  refuseUnknown('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes'])
-  const { stack, env, files: given = {}, dir, nodes } = options ?? {}
+  refuseUnknown('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes', 'services'])
+  const { stack, env, files: given = {}, dir, nodes, services } = options ?? {}
   const texts = [text].flat()
   if (texts.length === 0 || texts.some((each) => typeof each !== 'string'))
     throw invalidOption('text', 'text: expected the YAML of a stack file, or a list of such texts', undefined)
@@ -49,7 +51,15 @@ export async function loadStackText(text: string | readonly string[], options: L
   }
   const enclosure = { root, files, hasDirectory: dir !== undefined }
   const names = own.map(([name]) => name)
-  return await loadFrom(names, { stack, env: checkVariables('loadStackText', env), cwd: root, read, enclosure, nodes })
+  return await loadFrom(names, {
+    stack,
+    env: checkVariables('loadStackText', env),
+    cwd: root,
+    read,
+    enclosure,
+    nodes,
+    destination: destinationOf(nodes, services),
+  })
 }
 
 function bytesOf(path: string, data: string | Uint8Array): Uint8Array {

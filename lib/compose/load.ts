@@ -4,7 +4,15 @@ import { readStreamAtMost } from '../base/read-stream.js'
 import { refuseUnknown } from '../model/options.js'
 import type { ReadFile } from './contents.js'
 import type { Environment } from './interpolate.js'
-import { type ListNodes, loadFrom, outlineFrom, type Supply, standardInput } from './load-from.js'
+import {
+  destinationOf,
+  type ListNodes,
+  type ListServices,
+  loadFrom,
+  outlineFrom,
+  type Supply,
+  standardInput,
+} from './load-from.js'
 import type { Stack, StackOutline } from './loaded-stack.js'
 import { readAtMost } from './read-at-most.js'
 
@@ -17,8 +25,10 @@ export interface LoadStackOptions {
   readonly cwd?: string | undefined
   /** How files are read; default: from the disk, a pipe until it ends. The name `-` is standard input. */
   readonly read?: ReadFile | undefined
-  /** Called only if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
+  /** Called if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
   readonly nodes?: ListNodes | undefined
+  /** With `nodes`, lets a new service with a Dockerfile, a command and volumes be a container. Default: only the file decides. */
+  readonly services?: ListServices | undefined
 }
 
 /**
@@ -34,7 +44,7 @@ export interface LoadStackOptions {
  * for (const spec of stack.services) console.log(spec.name, spec.task.image)
  */
 export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
-  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes'])
+  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services'])
   return await loadFrom([file].flat(), supplyOf(options))
 }
 
@@ -47,8 +57,15 @@ export async function outlineStack(
 }
 
 /** @internal */
-export function supplyOf({ stack, env = {}, read = readFileOrStdin, cwd = process.cwd(), nodes }: LoadStackOptions): Supply {
-  return { stack, env, read, cwd, nodes }
+export function supplyOf({
+  stack,
+  env = {},
+  read = readFileOrStdin,
+  cwd = process.cwd(),
+  nodes,
+  services,
+}: LoadStackOptions): Supply {
+  return { stack, env, read, cwd, nodes, destination: destinationOf(nodes, services) }
 }
 
 const readFileOrStdin: ReadFile = (file, bytesMax) =>

@@ -51,27 +51,18 @@ export interface FileService {
 /**
  * Returns the function that chooses the driver for each of a file's services. Releases before 0.3.0 ran `build` with `command`
  * as a process. That meaning stays for the files that they accepted, in which no service needs a container.
+ * @param containers The keys of the exceptions, which `built-containers` finds.
  */
 export function driverChooser(
   services: readonly Source[],
   declarations: Declarations = declarationsForFiles(),
-): (service: Source) => FileDriver {
-  const has = (service: Source, key: string): boolean => {
-    const entry = entryOf(service, key)
-    return entry !== undefined && !isNothing(entry.value)
-  }
-  const evident = (service: Source): string | undefined => {
-    const named = entryOf(service, 'x-skein-driver')?.value
-    if (named?.kind === 'scalar' && !isNothing(named)) return named.text
-    if (has(service, 'image')) return defaultImageDriver
-    if (!has(service, 'build')) return defaultCommandDriver
-    return has(service, 'command') || has(service, 'entrypoint') ? undefined : defaultImageDriver
-  }
-  const otherwise = services.some((service) => evident(service) === defaultImageDriver)
+  containers: ReadonlySet<string> = new Set(),
+): (service: Source, key: string) => FileDriver {
+  const otherwise = services.some((service) => evidentDriver(service) === defaultImageDriver)
     ? defaultImageDriver
     : defaultCommandDriver
-  return (service) => {
-    const name = evident(service) ?? otherwise
+  return (service, key) => {
+    const name = evidentDriver(service) ?? (containers.has(key) ? defaultImageDriver : otherwise)
     // Another driver that runs images may run commands too.
     const wantsImage = name === defaultImageDriver || has(service, 'image') || has(service, 'build')
     const declared = abilitiesOf(name, declarations)
@@ -79,6 +70,20 @@ export function driverChooser(
     const can = declared.remote && !wantsImage ? abilitiesOf(name) : declared
     return { ...can, name, runsContainer: wantsImage && can.images && !can.isAssumed }
   }
+}
+
+/** The driver that a service's own keys ask for. Undefined for `build` with a command. */
+export function evidentDriver(service: Source): string | undefined {
+  const named = entryOf(service, 'x-skein-driver')?.value
+  if (named?.kind === 'scalar' && !isNothing(named)) return named.text
+  if (has(service, 'image')) return defaultImageDriver
+  if (!has(service, 'build')) return defaultCommandDriver
+  return has(service, 'command') || has(service, 'entrypoint') ? undefined : defaultImageDriver
+}
+
+function has(service: Source, key: string): boolean {
+  const entry = entryOf(service, key)
+  return entry !== undefined && !isNothing(entry.value)
 }
 
 export function readService(

@@ -110,7 +110,7 @@ export function readStack(texts: readonly StackText[], given: StackContext): Par
 
 /** @throws {OverBudget} */
 function readWithinBudget(texts: readonly StackText[], given: StackContext, unread: ParsedStack): ParsedStack {
-  const { dir, home, enclosure, variables, contents, drivers } = given
+  const { dir, home, enclosure, variables, contents, drivers, containers } = given
   const { findings, lines } = unread
   const source = readSources(texts, dir, { variables, contents, findings, lines })
   const stack = given.stack ?? defaultName(source, given, findings)
@@ -126,6 +126,7 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
     configs: configs.names,
     networks,
     drivers,
+    containers,
     volumes: readStackVolumes(source, stack, findings),
   }
   const readAlready = (): void => undefined
@@ -158,7 +159,9 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
   }
 }
 
-interface StackContext extends Pick<Reading, 'variables' | 'contents'>, Pick<FileContext, 'home' | 'enclosure' | 'drivers'> {
+interface StackContext
+  extends Pick<Reading, 'variables' | 'contents'>,
+    Pick<FileContext, 'home' | 'enclosure' | 'drivers' | 'containers'> {
   readonly stack: string | undefined
   /** Absolute; relative paths start here. */
   readonly dir: string
@@ -223,10 +226,11 @@ function readServices(
   const driverOf = driverChooser(
     entries.map(({ value }) => value),
     context.drivers,
+    context.containers,
   )
   const read = entries.map(({ key, line, value: source }) => {
     const own: Findings = { ...findings, problems: [] }
-    return { ...readService(key, { path: pathTo(field.path, key), line, source }, driverOf(source), context, own), own }
+    return { ...readService(key, { path: pathTo(field.path, key), line, source }, driverOf(source, key), context, own), own }
   })
   const middlewares = new Middlewares(read, context, findings)
   const names = new Set<string>()

@@ -42,7 +42,7 @@ const keysOfPath: Readonly<Record<string, readonly string[]>> = {
 
 /** @throws {SkeinError} as `loadStack` */
 export async function surveyStack(files: readonly string[], options: LoadStackOptions): Promise<StackSurvey> {
-  const supply = supplyOf(options)
+  const supply = { ...supplyOf(options), destination: async () => ({ hasEngine: true, running: [] }) }
   const parsed = await parseFiles(files, supply)
   const configs = new Map<string, Uint8Array>()
   for (const desired of parsed.configs)

@@ -31,7 +31,8 @@ export function addFileOptions(command: Command, file: 'required' | 'found'): Co
 export async function readStackFiles(session: Session, name: string | undefined, flags: FileFlags): Promise<Stack> {
   const { loadStack } = await import('../../compose/load.js')
   const nodes = async () => (await (await session.cluster()).nodes.list(session.call)).items
-  const stack = await loadStack(filesOf(session, flags), { ...(await loadOptions(session, name, flags)), nodes })
+  const services = async () => (await (await session.cluster()).services.list({}, session.call)).items
+  const stack = await loadStack(filesOf(session, flags), { ...(await loadOptions(session, name, flags)), nodes, services })
   sayNotes(session, stack)
   return stack
 }

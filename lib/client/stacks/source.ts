@@ -12,6 +12,7 @@ const loadedLists = ['services', 'builds', 'secrets', 'configs', 'networks', 'le
 export async function loadSource(flow: Pick<Workflow, 'name' | 'cluster' | 'call'>, source: StackSource): Promise<Stack> {
   const call = flow.name
   const nodes = async () => (await flow.cluster.nodes.list(flow.call)).items
+  const services = async () => (await flow.cluster.services.list({}, flow.call)).items
   const given: Partial<StackFromFiles & Omit<StackFromText, 'name'> & { readonly loaded: Stack }> = source ?? {}
   const { name, file, text, loaded, env, profiles } = given
   // A text that is missing by mistake must never fall back to the files of this host.
@@ -25,11 +26,18 @@ export async function loadSource(flow: Pick<Workflow, 'name' | 'cluster' | 'call
   refuseUnknown(call, source, ['name', 'env', 'profiles', ...(text === undefined ? ['file', 'cwd'] : ['text', 'files', 'dir'])])
   const variables = withProfiles(call, checkVariables(call, env), profiles)
   if (text !== undefined)
-    return await loadStackText(text, { stack: name as string, env: variables, files: given.files, dir: given.dir, nodes })
+    return await loadStackText(text, {
+      stack: name as string,
+      env: variables,
+      files: given.files,
+      dir: given.dir,
+      nodes,
+      services,
+    })
   const { cwd = '.' } = given
   const files = [file].flat()
   if (typeof cwd !== 'string') throw invalidOption('cwd', `${call}: cwd: expected a path`, undefined)
   if (!files.every((each): each is string => typeof each === 'string' && !each.includes('\n')))
     throw invalidOption('file', `${call}: file: expected a path, or a list of paths; give YAML as \`text\``, undefined)
-  return await loadStack(files, { stack: name, env: variables, cwd: resolve(cwd), nodes })
+  return await loadStack(files, { stack: name, env: variables, cwd: resolve(cwd), nodes, services })
 }
