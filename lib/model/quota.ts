@@ -22,6 +22,8 @@ export interface Quota {
   readonly networks?: number
   /** Volumes and paths that are bound to a node. */
   readonly volumes?: number
+  /** The measured data in all volumes. Above it, the services whose volumes grow are stopped. Needs level 6. */
+  readonly volumeBytes?: number
   /** Orders of ACME certificates within three hours, failed ones too. */
   readonly acmeOrders?: number
   /** Access keys, including expired ones. */

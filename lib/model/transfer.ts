@@ -88,6 +88,10 @@ export interface Spare extends NodeRef, InNamespace {
   /** By source, what tells the data from a later namesake. */
   readonly marks?: Readonly<Record<string, string>>
   readonly expiresAtMs?: number
+  /** Of a `copy`: the retention under which it was taken. */
+  readonly keep?: number
+  /** Of a `copy`: the cluster knows it only from the note on its node. */
+  readonly isFound?: boolean
   /** An upload that has not arrived completely. */
   readonly isOpen?: boolean
   /** Of a `source`: a task has been given the data on the target. */
@@ -130,6 +134,10 @@ export function outermostOf(names: readonly string[]): readonly string[] {
 
 export function sharesName(a: Pick<Spare, 'names'>, b: Pick<Spare, 'names'>): boolean {
   return a.names.some((name) => b.names.includes(name))
+}
+
+export function coversNames(outer: Pick<Spare, 'names'>, inner: Pick<Spare, 'names'>): boolean {
+  return inner.names.every((name) => outer.names.includes(name))
 }
 
 /** Such as `5 min`, for the age of a copy. */

@@ -1,13 +1,14 @@
 /** The operations on namespaces. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
+import { disksLevel } from '../../../model/disk.js'
 import { nameKey } from '../../../model/lease.js'
 import { defaultNamespace, namespacesMax } from '../../../model/namespace.js'
 import { type SettingsChange, withSettings } from '../../../model/namespace-settings.js'
 import { defaultNetwork } from '../../../model/network.js'
 import { anything, natural, optional, type Reader, record, string } from '../../../wire/decode.js'
 import { labelChange, mergeLabels } from '../../labels.js'
-import { operation } from '../../operation.js'
+import { type Need, operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { revokeKey } from '../access-key/ops.js'
 import { forgetBlobsIn } from '../blob/ops.js'
@@ -42,6 +43,7 @@ export const namespaceOps = {
       draft.write({ kind: 'network', key: id, record: { ...head, name: defaultNetwork.name, labels: {}, namespace: name } })
       changeSettings(draft, withSettings(findNamespace(tables, name), op.settings ?? {}))
     },
+    needOfSettings,
   ),
   /** A null value removes a label. */
   'namespace.update': operation(
@@ -55,6 +57,7 @@ export const namespaceOps = {
       const record = { ...was, labels: mergeLabels(was.labels, op.labels), updatedAtMs: draft.atMs, version: draft.version }
       changeSettings(draft, withSettings(record, op.settings ?? {}))
     },
+    needOfSettings,
   ),
   /** Refused while the namespace holds anything. A later namespace of the same name must inherit nothing. */
   'namespace.remove': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
@@ -73,6 +76,10 @@ export const namespaceOps = {
     draft.write({ kind: 'network', key: id, record: undefined })
     draft.write({ kind: 'namespace', key: name, record: undefined })
   }),
+}
+
+function needOfSettings({ settings }: { readonly settings?: SettingsChange | undefined }): Need | undefined {
+  return settings?.quota?.volumeBytes === undefined ? undefined : { what: 'the quota volumeBytes', level: disksLevel }
 }
 
 function refuseContents(view: View, name: string): void {

@@ -4,6 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { memory } from '../../../base/size-text.js'
 import type { Quota, QuotaName, QuotaUse } from '../../../model/quota.js'
 import type { View } from '../../view.js'
+import { volumeBytesIn } from '../disk/queries.js'
 import { releaseBytesIn } from '../release/queries.js'
 import { sparesIn } from '../transfer/queries.js'
 import { type Demand, demandIn, labelBytes } from './demand.js'
@@ -36,6 +37,7 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
   ports: { unit: 'count', default: 500, used: demanded('ports') },
   networks: { unit: 'count', default: 20, used: (view, name) => sum(view.networksIn(name), () => 1) - 1 },
   volumes: { unit: 'count', default: 500, used: (view, name) => view.volumeCountOf(view.namespace(name)?.id ?? '') },
+  volumeBytes: { unit: 'bytes', used: (view, name) => volumeBytesIn(view, name) },
   // Let's Encrypt takes 300 orders of one account in three hours.
   acmeOrders: { unit: 'count', default: 20 },
   accessKeys: { unit: 'count', default: 100, used: (view, name) => view.accessKeyCountIn(name) },
