@@ -50,6 +50,7 @@ export function clusterOver(
     everywhere: {
       services: servicesOver(ofAll),
       tasks: tasksOver(ofAll),
+      problems: (o) => ofAll.call('problems.list', {}, o),
       transfers: (o) => ofAll.call('volumes.transfers', {}, o),
     },
     services,

@@ -21,7 +21,7 @@ export interface PlainCalls
   readonly releases: ReleaseCalls
   checkBlobs(o: Call): Promise<BlobReport>
   /** The same reads over every namespace that the caller reaches. */
-  readonly everywhere: Pick<PlainCalls, 'services' | 'tasks'> & Pick<VolumeTransfers, 'transfers'>
+  readonly everywhere: Pick<PlainCalls, 'services' | 'tasks'> & Pick<VolumeTransfers, 'transfers'> & Pick<Cluster, 'problems'>
 }
 
 export interface WorkflowWorld {

@@ -208,7 +208,7 @@ function plainCalls(state: FakeState): PlainCalls {
     checkBlobs: tooOld,
     why: needsPeers,
     get everywhere() {
-      return { services: this.services, tasks: this.tasks, transfers: tooOld }
+      return { services: this.services, tasks: this.tasks, transfers: tooOld, problems: tooOld }
     },
     access: { create: needsPeers, list: needsPeers, self: needsPeers, revoke: needsPeers },
     audit: needsPeers,

@@ -53,12 +53,3 @@ export const exceptions: readonly Rule[] = [
       ledger.faults > 0 && (lacksTask(finding) || finding.kind === 'command' || ['due', 'namespaces'].includes(finding.promise)),
   },
 ]
-
-/** Faults of skein that are not mended yet. Their cases count as known, not as passed. */
-export const knownFailures: readonly Rule[] = [
-  {
-    name: 'scheduled copies stop while a service sleeps or has no task',
-    reason: 'The planner of copies looks only at serving tasks.',
-    covers: ({ kind }) => kind === 'copy-without-task',
-  },
-]

@@ -13,7 +13,7 @@ import { World } from './world/world.js'
 export interface Played {
   readonly story: readonly string[]
   readonly broken: Finding | undefined
-  /** The exceptions and known failures that applied. */
+  /** The exceptions that applied. */
   readonly met: readonly Rule[]
   readonly refusals: readonly string[]
   /** What the service said that it waits for, where it came to no rest. */

@@ -1,7 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { formatCase } from './case.js'
 import { allPairs, mixed } from './draw.js'
-import { knownFailures } from './exceptions.js'
 import { holdCases } from './hold-cases.js'
 
 const onceFailed = fileURLToPath(new URL('../../../test/pairs/once-failed.cases', import.meta.url))
@@ -13,5 +12,4 @@ const cases = [repeated, repeated, ...sample].join('\n')
 holdCases('a fixed sample, and the cases that once failed', ['--story', '--case', cases, '--replay', onceFailed], (t, output) => {
   const [first, second] = output.split('\n\n')
   t.equal(first, second, 'a case gives the same story each time')
-  for (const { name } of knownFailures) t.ok(output.includes(name), `the known failure still occurs: ${name}`)
 })

@@ -1,15 +1,14 @@
 /** Counts the ends of many cases, and groups them by their words. */
 import { type Case, formatCase } from './case.js'
-import { knownFailures } from './exceptions.js'
 import type { Played } from './play.js'
 
-const headings = ['Refusals', 'Exceptions', 'Left waiting', 'Known failures', 'Broken promises'] as const
+const headings = ['Refusals', 'Exceptions', 'Left waiting', 'Broken promises'] as const
 type Heading = (typeof headings)[number]
 /** The file of failures has all cases. */
 const shownMax = 8
 
 export class Report {
-  readonly #counts = { passed: 0, known: 0, failed: 0, refusals: 0 }
+  readonly #counts = { passed: 0, failed: 0, refusals: 0 }
   /** The cases, by heading and words. */
   readonly #groups = new Map(headings.map((heading) => [heading, new Map<string, string[]>()]))
 
@@ -18,7 +17,7 @@ export class Report {
   }
 
   get cases(): number {
-    return this.#counts.passed + this.#counts.known + this.#counts.failed
+    return this.#counts.passed + this.#counts.failed
   }
 
   add(given: Case, { broken, met, refusals, waits }: Played): void {
@@ -28,11 +27,11 @@ export class Report {
     }
     for (const words of refusals) note('Refusals', general(words))
     for (const words of waits) note('Left waiting', general(words))
-    for (const rule of met) note(knownFailures.includes(rule) ? 'Known failures' : 'Exceptions', rule.name)
+    for (const rule of met) note('Exceptions', rule.name)
     if (broken !== undefined) note('Broken promises', `${broken.promise}: ${general(broken.text)}`)
     this.#counts.refusals += refusals.length
     if (broken !== undefined) this.#counts.failed++
-    else this.#counts[met.some((rule) => knownFailures.includes(rule)) ? 'known' : 'passed']++
+    else this.#counts.passed++
   }
 
   *lines(): Generator<string> {
@@ -43,8 +42,8 @@ export class Report {
         for (const text of cases.slice(0, heading === 'Broken promises' ? shownMax : 1)) yield `          ${text}`
       }
     }
-    const { passed, known, failed, refusals } = this.#counts
-    yield `\n${this.cases} cases: ${passed} passed, ${known} known, ${failed} failed; ${refusals} refusals`
+    const { passed, failed, refusals } = this.#counts
+    yield `\n${this.cases} cases: ${passed} passed, ${failed} failed; ${refusals} refusals`
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { isOneOf, isSkeinError, messageOf } from '../../base/errors.js'
 import type { Call } from '../../contract/call.js'
+import type { Cluster } from '../../contract/cluster.js'
 import type { Finding } from '../../contract/doctor.js'
 import type { VolumeTransfers } from '../../contract/transfers.js'
 import { qualifiedName } from '../../model/namespace.js'
@@ -27,6 +28,15 @@ export function findFailedCopies(cluster: Pick<VolumeTransfers, 'transfers'>, ca
     })
     const more = failed.length - named.length
     return more === 0 ? named : [...named, warning(`${more} more have failed`, 'see skein volume transfers --all-namespaces')]
+  })
+}
+
+export function findOverdueCopies(cluster: Pick<Cluster, 'problems'>, call: Call): Promise<readonly Finding[]> {
+  return checked(async () => {
+    const overdue = (await cluster.problems(call)).items.filter(({ kind, id }) => kind === 'copies' && id.endsWith('/overdue'))
+    return overdue
+      .slice(0, failuresMax)
+      .map(({ title, detail, remedy }) => warning(`${title.replace('The', 'the')}: ${detail}`, remedy))
   })
 }
 

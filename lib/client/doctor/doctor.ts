@@ -7,7 +7,7 @@ import type { HostReport, Node } from '../../contract/nodes.js'
 import { uncheckedHost } from '../../drivers/engine-store.js'
 import { engineDriverOf } from '../../model/driver-status.js'
 import { Workflow, type WorkflowWorld } from '../workflow.js'
-import { findCopies, findFailedCopies } from './copies.js'
+import { findCopies, findFailedCopies, findOverdueCopies } from './copies.js'
 import { findHosts } from './hosts.js'
 import { findSafety } from './safety.js'
 import { findServices } from './services.js'
@@ -32,7 +32,15 @@ async function findAll(flow: Workflow, ref: string | undefined): Promise<readonl
     findServices(cluster.everywhere, call),
   ])
   const hosts = findHosts(await hostReports(flow, next === undefined ? items : [next], stale, next?.id))
-  const copies = stale ? [] : (await Promise.all([findCopies(cluster, call), findFailedCopies(cluster.everywhere, call)])).flat()
+  const copies = stale
+    ? []
+    : (
+        await Promise.all([
+          findCopies(cluster, call),
+          findFailedCopies(cluster.everywhere, call),
+          findOverdueCopies(cluster.everywhere, call),
+        ])
+      ).flat()
   // Ask for the status last. It never waits, and counts the managers that are reachable by now.
   const status = await cluster.clusterStatus(call)
   const nodes = items.map((node) => (node.id === next?.id ? next : node)) // a very long list omits some details of each node

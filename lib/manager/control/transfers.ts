@@ -12,7 +12,8 @@ import { isTerminal } from '../../model/task.js'
 import { isActive, type Spare, type Transfer, type TransferPlan } from '../../model/transfer.js'
 import { dataWords, isPath, shellName, sourceOf, unscopedData } from '../../model/volume.js'
 import { isServing } from '../../orchestrator/task-facts.js'
-import { copiedWith, copyPlan, copyTargetFor, noOtherNode } from '../../orchestrator/volumes/plan-copies.js'
+import { copyPlan, copyTargetFor, noOtherNode } from '../../orchestrator/volumes/plan-copies.js'
+import { copiedWith, schedulesOf } from '../../orchestrator/volumes/schedules.js'
 import { absenceOf } from '../../orchestrator/volumes/targets.js'
 import type { Op } from '../../store/command.js'
 import { findNode } from '../../store/index.js'
@@ -124,7 +125,9 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
         const serving = writers.filter(isServing)
         const task = serving.find(({ service }) => view().service(service)?.spec.backup !== undefined) ?? serving[0]
         const target = forExport ? from : (nodeNamed(to) ?? copyTargetFor(view(), task, from))
-        const names = sameNamespace(view(), name, task === undefined || forExport ? [name] : copiedWith(view(), task))
+        const scheduled = schedulesOf(view()).find(({ names }) => names.includes(name))?.names
+        const together = scheduled ?? (task && copiedWith(view(), task)) ?? [name]
+        const names = sameNamespace(view(), name, forExport ? [name] : together)
         const obstacle = target === undefined ? noOtherNode : absenceOf(target)
         const { keep, ...plan } = copyPlan(view(), id, names, from, target ?? from, task)
         if (obstacle !== undefined || plan.parts.length === 0)

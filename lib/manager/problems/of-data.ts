@@ -2,10 +2,11 @@
 
 import { listOf } from '../../model/host-measures.js'
 import { namespaceOf } from '../../model/namespace.js'
-import { ageText, isActive, sharesName, type Transfer } from '../../model/transfer.js'
+import { ageText, coversNames, isActive, sharesName, type Transfer } from '../../model/transfer.js'
 import { dataWords, shellName } from '../../model/volume.js'
+import { overdueCopies, type Schedule, schedulesOf } from '../../orchestrator/volumes/schedules.js'
 import { type BlobUse, blobUses, wordsOfUses } from '../../store/nouns/blob/queries.js'
-import { copiesOf, nodeOfSpare, tasksWithData } from '../../store/nouns/transfer/queries.js'
+import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfSpare } from '../../store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import { liveHolders, shelvesOf, takersOf } from '../blobs/placement.js'
 import { type Facts, type Found, joined, nodeProblemId } from './facts.js'
@@ -39,34 +40,56 @@ export function* findCertificates({ view, certificates }: Facts): Generator<Foun
 
 export function* findTransfers(facts: Facts): Generator<Found> {
   const transfers = [...facts.view.transfers()]
+  const schedules = schedulesOf(facts.view)
+  const explained = new Set<string>()
   for (const transfer of transfers) {
     const isSuperseded = (later: Transfer): boolean =>
       later.startedAtMs > transfer.startedAtMs &&
-      sharesName(later, transfer) &&
+      (transfer.kind === 'copy' ? coversNames : sharesName)(later, transfer) &&
       (transfer.kind === 'copy' ? later.kind === 'copy' && later.phase === 'done' : later.kind !== 'copy')
-    const problem = ofTransfer(facts, transfer)
-    if (problem !== undefined && !transfers.some(isSuperseded)) yield problem
+    const problem = ofTransfer(facts, transfer, schedules)
+    if (problem === undefined || transfers.some(isSuperseded)) continue
+    if (problem.kind === 'copies') for (const name of transfer.names) explained.add(name)
+    yield problem
+  }
+  for (const [name, schedule] of overdueCopies(facts.view, facts.wallMs))
+    if (!explained.has(name)) yield ofOverdue(facts, name, schedule)
+}
+
+function ofOverdue({ view, nowMs }: Facts, name: string, { service, node }: Schedule): Found {
+  const transfer = activeTransferOf(view, [name])
+  return {
+    id: `copies/${name}/overdue`,
+    kind: 'copies',
+    severity: 'warning',
+    title: `The scheduled copy of the ${dataWords(name)}${service.namespace ? ` in namespace ${service.namespace}` : ''} is overdue`,
+    detail: joined(newestCopyWords(view, name, nowMs), transfer && `a ${transfer.kind} is under way`, transfer?.reason),
+    remedy: transfer ? 'see skein volume transfers' : `run skein volume copy ${shellName(name)}`,
+    scope: namespaceOf(service),
+    service: service.id,
+    causes: [nodeProblemId(node), `copies/${name}/away`],
   }
 }
 
-function ofTransfer({ view, nowMs }: Facts, transfer: Transfer): Found | undefined {
-  const { kind, phase, names, from, to, reason, phaseAtMs, scheduledAtMs, task = '' } = transfer
+function newestCopyWords(view: Facts['view'], name: string, nowMs: number): string {
+  const newest = newestGoodCopyOf(view, name)
+  return newest === undefined ? 'there is no copy' : `the newest copy is ${ageText(nowMs - newest.atMs)} old`
+}
+
+function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: readonly Schedule[]): Found | undefined {
+  const { kind, phase, names, from, to, reason, phaseAtMs, scheduledAtMs } = transfer
   const [name = ''] = names
   const data = `${dataWords(name)}${transfer.namespace === undefined ? '' : ` in namespace ${transfer.namespace}`}`
   const common = { severity: 'warning', scope: namespaceOf(transfer), sinceMs: phaseAtMs, detail: reason } as const
   if (scheduledAtMs !== undefined) {
-    const service = view.service(task.split('.')[0] ?? '')
-    if (phase !== 'failed' || service?.spec.backup === undefined) return undefined
-    const [newest] = copiesOf(view, name)
+    const service = phase === 'failed' ? schedules.find((each) => coversNames(transfer, each))?.service : undefined
+    if (service === undefined) return undefined
     return {
       ...common,
       id: `copies/${name}`,
       kind: 'copies',
       title: `The scheduled copy of the ${data} has failed`,
-      detail: joined(
-        reason,
-        newest === undefined ? 'there is no copy' : `the newest copy is ${ageText(nowMs - newest.atMs)} old`,
-      ),
+      detail: joined(reason, newestCopyWords(view, name, nowMs)),
       remedy: `mend that, then run skein volume copy ${shellName(name)}`,
       service: service.id,
     }
@@ -82,7 +105,7 @@ function ofTransfer({ view, nowMs }: Facts, transfer: Transfer): Found | undefin
   if (!isActive(transfer)) return undefined
   if (absent.length === 0) {
     const isHeld = phase === 'copying' && reason.startsWith('waits') && nowMs - phaseAtMs >= heldTransferMs
-    if (!isHeld || !tasksWithData(view, names).some(({ service }) => view.service(service)?.spec.backup)) return undefined
+    if (!isHeld || !schedules.some((each) => sharesName(each, transfer))) return undefined
     return { ...volume, title: `The ${kind} of the ${data} to ${to.nodeName} waits, and holds up its scheduled copies` }
   }
   const causes = absent.map(({ node }) => nodeProblemId(node))

@@ -1,4 +1,5 @@
 /** Carries out one piece of a transfer's work, as `orchestrator/volumes/work` names it. */
+
 import { randomUUID } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
 import type { AskTask } from '../../contract/peers/task-access.js'
@@ -7,6 +8,7 @@ import { taskId } from '../../model/task.js'
 import type { Transfer } from '../../model/transfer.js'
 import { dataWords, isPath, unseenMark } from '../../model/volume.js'
 import { backupDefaults } from '../../model/volume-backup.js'
+import { tasksToPrepare } from '../../orchestrator/volumes/schedules.js'
 import { followersOf } from '../../orchestrator/volumes/targets.js'
 import type { Op } from '../../store/command.js'
 import { copiesDisplacedBy } from '../../store/nouns/transfer/queries.js'
@@ -39,7 +41,7 @@ export async function submitAll({ store }: PassWorld, ops: readonly Op[], signal
 export async function prepare(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, names, to } = transfer
   const view = world.store.view()
-  if (kind === 'copy') await runBefore(world, transfer, signal)
+  for (const task of kind === 'copy' ? tasksToPrepare(view, transfer) : []) await runBefore(world, { ...transfer, task }, signal)
   const slots = kind === 'move' ? followersOf(view, names) : []
   for (const slot of new Map(slots.map((each) => [each.service, each])).values()) {
     const spec = view.spec(slot.service, slot.specVersion)?.task

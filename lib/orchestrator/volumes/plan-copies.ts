@@ -1,59 +1,65 @@
-/** Begins the copies that services' `backup` schedules. Of the times that passed without a leader or a task, one is made up. Pure. */
+/** Begins the copies that services' `backup` schedules. Of the times that passed without a leader, one is made up. Pure. */
+
 import { createHash } from 'node:crypto'
 import { messageOf } from '../../base/errors.js'
 import { meetsConstraints } from '../../model/constraints.js'
-import { defaultTimezone, nextCronMs } from '../../model/cron.js'
 import type { Node } from '../../model/node.js'
-import type { Service } from '../../model/service.js'
-import { type Task, taskId } from '../../model/task.js'
-import { sharesName, type TransferPlan } from '../../model/transfer.js'
-import { backupDefaults, type VolumeBackup } from '../../model/volume-backup.js'
+import { rank, type Task, taskId } from '../../model/task.js'
+import type { TransferPlan } from '../../model/transfer.js'
+import { isActive } from '../../model/transfer.js'
 import { checkPlan } from '../../store/nouns/transfer/ops.js'
-import { activeTransferOf, closureOf, sourcesWithData } from '../../store/nouns/transfer/queries.js'
-import { boundDataOfTask } from '../../store/nouns/volume/queries.js'
+import { activeTransferOf, sourcesWithData, standsFor } from '../../store/nouns/transfer/queries.js'
 import type { View } from '../../store/view.js'
 import type { PlanStep } from '../plan.js'
-import { isServing } from '../task-facts.js'
+import { isMeantToRun } from '../task-facts.js'
+import { listedMs } from './plan-transfers.js'
+import { dueAfter, keepOf, type Schedule, schedulesOf, servingTaskOf } from './schedules.js'
 import { absenceOf } from './targets.js'
+
+/** A copy waits this long for a starting task in which `before` can run. A longer wait would make the copy overdue. */
+const taskWaitMs = 25_000
 
 export function* planCopies(
   view: View,
   { nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number },
 ): Generator<PlanStep, void> {
   const begun = new Set<string>()
-  for (const service of [...view.services()].filter(({ spec }) => spec.backup !== undefined)) {
-    for (const task of [...view.tasksOfService(service.id)].filter(isServing)) {
-      const node = view.node(task.node ?? '')
-      const names = copiedWith(view, task)
-      if (node?.state !== 'ready' || names.some((name) => begun.has(name)) || activeTransferOf(view, names) !== undefined)
-        continue
-      if (sourcesWithData(view, names).length === 0) continue
-      const last = [...view.transfers()].find((each) => each.scheduledAtMs !== undefined && sharesName(each, { names }))
-      const dueMs = dueAfter(service, last?.scheduledAtMs ?? service.createdAtMs) ?? Number.POSITIVE_INFINITY
-      if (dueMs > wallMs) {
-        yield { ops: [], wakeAtMs: Number.isFinite(dueMs) ? nowMs + dueMs - wallMs : undefined }
-        continue
-      }
-      for (const name of names) begun.add(name)
-      const id = createHash('sha256')
-        .update(`${taskId(task)} ${wallMs}`)
-        .digest('hex')
-        .slice(0, 12)
-      const target = copyTargetFor(view, task, node, last?.phase === 'failed' ? last.to.node : undefined)
-      const plan = { ...copyPlan(view, id, names, node, target ?? node, task), scheduledAtMs: wallMs }
-      const failure = absenceOf(node) ?? (target === undefined ? noOtherNode : refusalOf(view, plan))
-      yield { ops: [{ op: 'transfer.begin', ...plan, ...(failure && { failure }) }], wakeAtMs: undefined }
+  const attempts = [...view.transfers()]
+    .filter(({ scheduledAtMs }) => scheduledAtMs !== undefined)
+    .sort((a, b) => b.startedAtMs - a.startedAtMs)
+  const schedules = schedulesOf(view)
+  // A schedule counts from its last attempt, so that record stays.
+  const lasts = schedules.map((schedule) => attempts.find((each) => standsFor(view, each, schedule)))
+  for (const old of attempts)
+    if (!isActive(old) && nowMs >= old.phaseAtMs + listedMs && !lasts.includes(old))
+      yield { ops: [{ op: 'transfer.forget', id: old.id }], wakeAtMs: undefined }
+  for (const [index, schedule] of schedules.entries()) {
+    const { names, service } = schedule
+    const node = view.node(schedule.node)
+    if (node?.state !== 'ready' || names.some((name) => begun.has(name)) || activeTransferOf(view, names) !== undefined) continue
+    const last = lasts[index]
+    const dueMs = dueAfter(schedule, last?.scheduledAtMs ?? service.createdAtMs)
+    const beginMs = dueMs <= wallMs && awaitsTask(view, schedule) ? dueMs + taskWaitMs : dueMs
+    if (beginMs > wallMs) {
+      yield { ops: [], wakeAtMs: Number.isFinite(beginMs) ? nowMs + beginMs - wallMs : undefined }
+      continue
     }
+    for (const name of names) begun.add(name)
+    const id = createHash('sha256').update(`${service.id} ${names} ${wallMs}`).digest('hex').slice(0, 12)
+    const version = { service: service.id, specVersion: service.specVersion }
+    const target = copyTargetFor(view, version, node, last?.phase === 'failed' ? last.to.node : undefined)
+    const plan = { ...copyPlan(view, id, names, node, target ?? node, servingTaskOf(view, schedule)), scheduledAtMs: wallMs }
+    const failure = absenceOf(node) ?? (target === undefined ? noOtherNode : refusalOf(view, plan))
+    yield { ops: [{ op: 'transfer.begin', ...plan, ...(failure && { failure }) }], wakeAtMs: undefined }
   }
 }
 
-export const noOtherNode = 'no other node with a container engine is ready and active'
-
-/** The bindings that the task writes, and the paths that overlap them. */
-export function copiedWith(view: View, task: Task): readonly string[] {
-  const written = boundDataOfTask(view, task).flatMap(({ name, isWritten }) => (isWritten && view.volume(name)?.node ? name : []))
-  return closureOf(view, written, task.node ?? '')
+function awaitsTask(view: View, schedule: Schedule): boolean {
+  if (schedule.backup.before === undefined || servingTaskOf(view, schedule) !== undefined) return false
+  return [...view.tasksOfService(schedule.service.id)].some((task) => isMeantToRun(task) && rank(task.observed) < rank('running'))
 }
+
+export const noOtherNode = 'no other node with a container engine is ready and active'
 
 export function copyPlan(
   view: View,
@@ -63,7 +69,7 @@ export function copyPlan(
   to: Node,
   task: Task | undefined,
 ): TransferPlan {
-  const { keep = backupDefaults.keep } = view.service(task?.service ?? '')?.spec.backup ?? {}
+  const keep = keepOf(view, names)
   const parts = sourcesWithData(view, names).map((source) => ({ source }))
   return { id, kind: 'copy', names, parts, from: refOf(from), to: refOf(to), keep, ...(task && { task: taskId(task) }) }
 }
@@ -73,7 +79,12 @@ export function refOf({ id, name }: Node) {
 }
 
 /** Prefers a node that did not fail last time, then one on which the task may run, then the one with the fewest bytes of copies. */
-export function copyTargetFor(view: View, task: Task | undefined, from: Node, failed?: string): Node | undefined {
+export function copyTargetFor(
+  view: View,
+  task: Pick<Task, 'service' | 'specVersion'> | undefined,
+  from: Node,
+  failed?: string,
+): Node | undefined {
   const constraints = (task && view.spec(task.service, task.specVersion)?.placement.constraints) ?? []
   const bytes = new Map<string, number>()
   for (const { node, sizeBytes, isDropped } of view.spares())
@@ -92,16 +103,4 @@ function refusalOf(view: View, plan: TransferPlan): string | undefined {
   } catch (error) {
     return messageOf(error)
   }
-}
-
-/** The planner runs at every change, and reading a cron expression takes a tenth of a millisecond. */
-const dueTimes = new WeakMap<Service, Map<number, number | undefined>>()
-
-function dueAfter(service: Service, lastMs: number): number | undefined {
-  const { cron, timezone = defaultTimezone } = service.spec.backup as VolumeBackup
-  const known = dueTimes.get(service) ?? new Map<number, number | undefined>()
-  if (known.size > 1_000) known.clear()
-  if (!known.has(lastMs)) known.set(lastMs, nextCronMs(cron, timezone, lastMs))
-  dueTimes.set(service, known)
-  return known.get(lastMs)
 }

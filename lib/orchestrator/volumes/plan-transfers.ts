@@ -17,7 +17,7 @@ import { isJobTask, nameOfTask, trialOf } from './trial.js'
 import { absentEndOf, endsOf, hasEarlyPasses, opsToResume, waitsForTurn } from './work.js'
 
 /** A transfer that has ended is listed for this long. */
-const listedMs = 86_400_000
+export const listedMs = 86_400_000
 /** Until this long after its switch, a move waits for the deletion of its source. Its operator may want to remove that node next. */
 const deletionMs = 30_000
 
@@ -104,11 +104,10 @@ function waits({ id, pass, reason: was }: Transfer, reason: string | undefined):
 }
 
 function planAfter(view: View, transfer: Transfer, nowMs: number): PlanStep {
-  const { id, pass, names, phase, phaseAtMs, scheduledAtMs, task = '' } = transfer
+  const { id, pass, names, phase, phaseAtMs, scheduledAtMs } = transfer
   if (phase !== 'starting') {
-    // The schedule counts from its last copy.
-    const isNeeded = scheduledAtMs !== undefined && view.service(task.split('.')[0] ?? '')?.spec.backup !== undefined
-    const isOver = !isNeeded && nowMs >= phaseAtMs + listedMs
+    // `planCopies` forgets the scheduled copies.
+    const isOver = scheduledAtMs === undefined && nowMs >= phaseAtMs + listedMs
     return { ops: isOver ? [{ op: 'transfer.forget', id }] : [], wakeAtMs: undefined }
   }
   const trial = trialOf(view, names, phaseAtMs, nowMs)

@@ -23,7 +23,7 @@ type Duty = keyof typeof accounts
 export class DueJudge {
   readonly #world: World
   readonly #sinceMs = new Map<Duty, number>()
-  #copy: { readonly cron: string; readonly dueAtMs: number; hasLackedTask: boolean } | undefined
+  #copy: { readonly cron: string; readonly dueAtMs: number } | undefined
 
   constructor(world: World) {
     this.#world = world
@@ -50,15 +50,14 @@ export class DueJudge {
     }
   }
 
-  async #isCopyDue({ spec, running }: Service): Promise<boolean> {
+  async #isCopyDue({ spec }: Service): Promise<boolean> {
     const { time, cluster, operator } = this.#world
     const [cron, wallMs] = [spec.backup?.cron, time.clock.wallMs()]
     if (cron === undefined) return false
-    const next = () => ({ cron, dueAtMs: nextCronMs(cron, 'UTC', wallMs) ?? 0, hasLackedTask: false })
+    const next = () => ({ cron, dueAtMs: nextCronMs(cron, 'UTC', wallMs) ?? 0 })
     const copy = this.#copy?.cron === cron ? this.#copy : next()
     this.#copy = copy
     if (wallMs < copy.dueAtMs) return false
-    copy.hasLackedTask ||= running === 0
     const { items } = await operator.insist(() => cluster.volumes.copies())
     if (!items.some(({ kind, takenAt }) => kind === 'copy' && takenAt.getTime() >= copy.dueAtMs)) return true
     this.#copy = next()
@@ -70,7 +69,6 @@ export class DueJudge {
     const finding: Finding = {
       promise: 'due',
       text: `${duty} is ${lateMs / 1_000} s late, and no problem says so`,
-      ...(duty === 'a scheduled copy' && this.#copy?.hasLackedTask && { kind: 'copy-without-task' }),
     }
     const { items } = await cluster.problems()
     if (!items.some(({ kind }) => accounts[duty].some((each) => each === kind))) judge.finds(finding)

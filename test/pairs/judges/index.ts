@@ -1,8 +1,8 @@
-/** Shows the judges what happens, and sorts their findings into exceptions, known failures and broken promises. */
+/** Shows the judges what happens, and sorts their findings into exceptions and broken promises. */
 import { deferred } from '../../../lib/base/deferred.js'
 import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
 import type { Witness } from '../../drill/simulated/site.js'
-import { exceptions, knownFailures, type Rule } from '../exceptions.js'
+import { exceptions, type Rule } from '../exceptions.js'
 import type { Answer } from '../world/proxy.js'
 import type { World } from '../world/world.js'
 import { DataJudge } from './data.js'
@@ -23,7 +23,7 @@ export class Judges implements Witness {
   readonly share: ShareJudge
   readonly due: DueJudge
   readonly broken = deferred<Finding>()
-  /** The exceptions and known failures that the case has met. */
+  /** The exceptions that the case has met. */
   readonly met = new Set<Rule>()
   readonly #world: World
   #isBroken = false
@@ -40,7 +40,7 @@ export class Judges implements Witness {
 
   finds(finding: Finding): void {
     if (this.#isBroken) return
-    const rule = [...exceptions, ...knownFailures].find((each) => each.covers(finding, this.#world))
+    const rule = exceptions.find((each) => each.covers(finding, this.#world))
     if (rule !== undefined && this.met.has(rule)) return
     this.#world.tell(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${finding.promise}: ${finding.text}`)
     this.#isBroken = rule === undefined

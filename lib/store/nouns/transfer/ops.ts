@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { inNamespace } from '../../../model/namespace.js'
-import { isActive, isWithin, overlaps, sharesName, type Transfer, type TransferPlan } from '../../../model/transfer.js'
+import { isActive, isWithin, overlaps, type Transfer, type TransferPlan } from '../../../model/transfer.js'
 import { dataWords, isPath, sourceOf } from '../../../model/volume.js'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
@@ -13,7 +13,7 @@ import { refuseOverQuota } from '../namespace/quotas.js'
 import { writeBinding } from '../volume/ops.js'
 import { homeOf, namespaceOfData } from '../volume/queries.js'
 import { abandon, busy, enterPhase, makeWay, writeSpare, writeTransfer } from './ends.js'
-import { activeTransferOf, copiesDisplacedBy, isInUse, nodeOfSpare, occupantOf } from './queries.js'
+import { activeTransferOf, copiesDisplacedBy, isInUse, nodeOfSpare, occupantOf, standsFor } from './queries.js'
 import { transferKind, transferParts, transferPhase } from './rows.js'
 import { keepCopy, switchBindings } from './switch.js'
 
@@ -54,7 +54,7 @@ export const transferOps = {
       for (const old of [...tables.transfers()]) {
         const isAlike = old.kind === kind && (old.scheduledAtMs === undefined) === (scheduledAtMs === undefined)
         // A transfer that this command has just cancelled stays, so that its client learns why.
-        if (isAlike && sharesName(old, plan) && !isActive(old) && old.phaseAtMs < atMs)
+        if (isAlike && standsFor(tables, plan, old) && !isActive(old) && old.phaseAtMs < atMs)
           draft.write({ kind: 'transfer', key: old.id, record: undefined })
       }
       const state = {

@@ -1,7 +1,9 @@
 /** Finds the data that belongs together, the tasks that use it, and the transfers that concern it. Pure. */
+
 import { engineDriverOf } from '../../../model/driver-status.js'
 import { isTerminal, type Task } from '../../../model/task.js'
 import {
+  coversNames,
   isActive,
   isHolding,
   isWithin,
@@ -9,10 +11,12 @@ import {
   outermostOf,
   overlaps,
   type Spare,
+  sharesName,
   type Transfer,
 } from '../../../model/transfer.js'
 import { isPath, keyOf, sourceOf } from '../../../model/volume.js'
 import type { View } from '../../view.js'
+import { knowsDisks } from '../disk/queries.js'
 import { boundVolumesOfTask, dataOfTask, homeOf, type SlotRef } from '../volume/queries.js'
 
 /** The slots with mounts that run, or may: each live task, and each slot under its service's current spec. */
@@ -141,12 +145,34 @@ export function copiesOf(view: View, name: string): readonly Spare[] {
     .sort((a, b) => b.atMs - a.atMs)
 }
 
-/** The copies that go when this copy is complete. */
+export function newestGoodCopyOf(view: View, name: string): Spare | undefined {
+  return copiesOf(view, name).find((copy) => isWithinReach(view, copy))
+}
+
+function isWithinReach(view: View, spare: Spare): boolean {
+  return (nodeOfSpare(view, spare)?.state ?? 'down') !== 'down'
+}
+
+/** The copies that go when this copy is complete: each of their bindings then has `keep` newer copies within reach. */
 export function copiesDisplacedBy(view: View, { names, keep }: Pick<Transfer, 'names' | 'keep'>): readonly Spare[] {
   if (keep === undefined) return []
-  const all = new Set(names.flatMap((name) => copiesOf(view, name)))
-  const covered = [...all].filter((copy) => copy.names.every((name) => names.includes(name)))
-  return covered.sort((a, b) => b.atMs - a.atMs).slice(keep - 1)
+  const all = [...new Set(names.flatMap((name) => copiesOf(view, name)))].sort((a, b) => b.atMs - a.atMs)
+  if (!knowsDisks(view)) return all.filter((copy) => coversNames({ names }, copy)).slice(keep - 1)
+  return all.filter((copy, index) => {
+    // Workers are not trusted, so a copy that a node has only reported never displaces one that the cluster took.
+    const newer = all.slice(0, index).filter((each) => isWithinReach(view, each) && (copy.isFound || !each.isFound))
+    const isSurplus = (name: string): boolean => newer.filter((each) => each.names.includes(name)).length >= keep - 1
+    return coversNames({ names }, copy) && copy.names.every(isSurplus)
+  })
+}
+
+/** True if the transfer counts as the last attempt for this data. A scheduled copy of a part does not stand for the whole. */
+export function standsFor(
+  view: View,
+  transfer: Pick<Transfer, 'names' | 'scheduledAtMs'>,
+  data: Pick<Transfer, 'names'>,
+): boolean {
+  return transfer.scheduledAtMs !== undefined && knowsDisks(view) ? coversNames(transfer, data) : sharesName(transfer, data)
 }
 
 /** What counts towards a namespace's quotas. */

@@ -1,9 +1,11 @@
 /** The one log entry that ends a transfer: it checks again what the planner has checked, and switches the bindings. Pure. */
+
 import { SkeinError } from '../../../base/errors.js'
 import { inNamespace } from '../../../model/namespace.js'
 import { isWithin, outermostOf, type Spare, type Transfer } from '../../../model/transfer.js'
 import { dataWords, sourceOf } from '../../../model/volume.js'
 import type { Draft } from '../../draft.js'
+import { knowsDisks } from '../disk/queries.js'
 import { writeBinding } from '../volume/ops.js'
 import { homeOf } from '../volume/queries.js'
 import { enterPhase, keepSources, writeSpare } from './ends.js'
@@ -16,7 +18,10 @@ export function keepCopy(draft: Draft, transfer: Transfer): void {
   const { id, names, parts, to, keep, namespace, totalBytes: sizeBytes } = transfer
   const { atMs } = draft
   for (const old of copiesDisplacedBy(draft.tables, transfer)) writeSpare(draft, { ...old, isDropped: true })
-  const rest = { ...(keep === undefined && { expiresAtMs: atMs + exportKeptMs }), ...inNamespace(namespace) }
+  const rest = {
+    ...(keep === undefined ? { expiresAtMs: atMs + exportKeptMs } : knowsDisks(draft.tables) && { keep }),
+    ...inNamespace(namespace),
+  }
   writeSpare(draft, { id, kind: 'copy', names, sources: parts.map(({ source }) => source), ...to, sizeBytes, atMs, ...rest })
   enterPhase(draft, transfer, 'done')
 }
