@@ -59,6 +59,7 @@ export type {
 export type {
   CheckedChange,
   ClosedSetting,
+  EarlierData,
   Namespace,
   NamespaceChange,
   NamespaceDetail,

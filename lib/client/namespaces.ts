@@ -9,9 +9,9 @@ const settingKeys = ['labels', 'quota', 'defaults', 'allow', 'hosts', 'ports', '
 export function namespacesOver({ call }: Calls): Namespaces {
   return {
     async create(spec, o) {
-      refuseUnknown('namespaces.create', spec, ['name', ...settingKeys], shownKeys)
-      const { name, labels = {}, ...settings } = spec
-      return await call('namespaces.create', { name, labels, settings }, o)
+      refuseUnknown('namespaces.create', spec, ['name', 'adopt', ...settingKeys], shownKeys)
+      const { name, labels = {}, adopt, ...settings } = spec
+      return await call('namespaces.create', { name, labels, settings, ...(adopt !== undefined && { adopt }) }, o)
     },
     get: (name, o) => call('namespaces.get', { name }, o),
     list: async (filter = {}, o) => await call('namespaces.list', { filter: filterOf('namespaces.list', filter) }, o),

@@ -22,11 +22,25 @@ export interface Namespace extends Meta, NamespaceSettings {
 export interface NamespaceDetail extends Namespace {
   /** Each quota that holds, beside its use. */
   readonly usage: { readonly [Name in keyof Quota]-?: QuotaUse }
+  /** From `create` only: what earlier namespaces of this name have left on the nodes. The new namespace gets none of it. */
+  readonly earlier?: readonly EarlierData[]
+}
+
+/** The data of a namespace that was removed, or that is newer than the backup from which the cluster was restored. */
+export interface EarlierData {
+  /** That namespace's id, for `adopt`. */
+  readonly id: string
+  /** The volumes of which the nodes have the data or a copy. */
+  readonly volumes: readonly string[]
+  /** The names of those nodes. */
+  readonly nodeNames: readonly string[]
 }
 
 export interface NamespaceSpec extends SettingsChange {
   /** 1 to 40 small letters, digits and `-`. */
   readonly name: string
+  /** The id of an earlier namespace of this name, whose volumes and copies the new one gets. Needs level 6. */
+  readonly adopt?: string | undefined
   /** Your own notes, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>> | undefined
 }
@@ -105,7 +119,7 @@ const byName = v.strictObject({ name: shortText })
 /** @internal */
 export const namespaceVerbs = {
   'namespaces.create': verb({
-    params: v.strictObject({ name: v.string(), labels, settings: v.optional(v.unknown()) }),
+    params: v.strictObject({ name: v.string(), labels, settings: v.optional(v.unknown()), adopt: v.optional(shortText) }),
     result: returns<NamespaceDetail>(),
     effect: 'write',
     access: 'operators',

@@ -25,6 +25,12 @@ export interface Volume {
   readonly copies: readonly VolumeCopy[]
   /** Set for a copy of sent files that no task has changed. Its slot does not wait for a lost node. */
   readonly isUnchanged?: boolean
+  /** The room that the data took at its last measurement. Absent until then, for network storage, and below level 6. */
+  readonly sizeBytes?: number
+  /** When the newest copy was taken whose node is not down. */
+  readonly copiedAt?: Date
+  /** Set if a scheduled time has passed without such a copy. */
+  readonly isCopyOverdue?: boolean
 }
 
 export interface VolumeCopy {

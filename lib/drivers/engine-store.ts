@@ -3,6 +3,7 @@
 import type { Credentials } from '../model/image.js'
 import type { Scoped } from '../model/scope.js'
 import type { DataCalls, DataHost } from './engine-data.js'
+import type { DiskCalls } from './engine-disk.js'
 import type { TaskBlobs } from './task-blobs.js'
 
 /** What a registry said about a tag or a login. */
@@ -107,7 +108,7 @@ export function uncheckedHost(why: string, remedy: string): readonly HostProblem
 }
 
 /** method → [parameters, result]. */
-export interface EngineCalls extends DataCalls {
+export interface EngineCalls extends DataCalls, DiskCalls {
   /**
    * Looks in the engine only. `digest` is set if the image was pulled from its repository or pushed there. Some engines give a
    * built image a digest too: containerd's store, where it equals the id, and Podman, which sets `isUnproven`.
@@ -176,7 +177,9 @@ type Answering<Methods extends EngineMethod> = {
 export interface EngineStore {
   /** Without the calls about data, the node's volumes cannot be moved or copied. */
   readonly data?: () => Promise<Answering<keyof DataCalls>>
-  readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls>>
+  /** Without these calls, the node's volumes have no sizes, and a restored cluster does not find its copies. */
+  readonly disk?: () => Answering<keyof DiskCalls>
+  readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls>>
   /** Called before the first task is prepared. */
   connect(host: EngineStoreHost): void
 }

@@ -31,6 +31,7 @@ import { JoinServer } from './joining/join-server.js'
 import { KeyLinks } from './joining/key-links.js'
 import { Autoscaler } from './keepers/autoscaler.js'
 import { CanaryWatch } from './keepers/canary-watch.js'
+import { DiskKeeper } from './keepers/disk-keeper.js'
 import { EphemeralKeeper } from './keepers/ephemeral-keeper.js'
 import { EventRecorder } from './keepers/event-recorder.js'
 import { ImageKeeper } from './keepers/image-keeper.js'
@@ -535,6 +536,7 @@ export class Manager {
       this.#blobKeeper,
       ...this.#newCertificateKeepers(),
       new VolumeKeeper(this.store, clock, this.#engines),
+      new DiskKeeper({ store: this.store, clock, logger, engines: this.#engines }),
       new TransferKeeper({ store: this.store, clock, logger, engines: this.#engines, askTask: this.#o.askTask }),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),

@@ -11,6 +11,9 @@ import { fillTemplates, hasTemplate, withServiceFacts } from './task-templates.j
 /** From this level on, paths are bound too, and bindings have `mark` and `awaits`. */
 export const marksLevel = 5
 
+/** The label by which a volume names the cluster that created it. */
+export const clusterLabel = 'skein.cluster'
+
 /** The replicated record of where the data of a volume or a path is. */
 export interface VolumeBinding {
   /** A volume's name in the engine, or `PATH@SERVICE.SLOT`. In a namespace, the scope precedes the volume's or the service's name. */

@@ -77,7 +77,7 @@ export async function createPeerOver(network: PeerNetwork, options: PeerOptions)
   try {
     await peer.start()
   } catch (error) {
-    await peer.abandon()
+    await peer.abandon(error)
     throw startFailure(peer.failure ?? error, options.signal)
   }
   return peer
@@ -535,7 +535,8 @@ class RunningPeer implements Peer {
   }
 
   /** Cleans up after a failed start. The second pass closes whatever was still opening during the first. */
-  async abandon(): Promise<void> {
+  async abandon(error: unknown): Promise<void> {
+    this.#spareContainersAfter(error)
     await this.stop()
     await this.#state.identity.settled()
     await this.#parts.stop()
@@ -545,9 +546,16 @@ class RunningPeer implements Peer {
     // Not a failure: the other managers refuse a manager that leaves for good before it has finished stopping.
     if (this.#state.stopping.signal.aborted && this.#state.usableSinceMs !== undefined) return await this.#stopped
     this.#state.options.logger.error({ error: messageOf(error) }, 'the peer failed and stops')
+    this.#spareContainersAfter(error)
     this.failure ??= error
     this.#stopped ??= this.#stop(false, 0, error)
     await this.#stopped
+  }
+
+  /** A disk that takes no writes is no reason to end what serves. The next start takes the containers over. */
+  #spareContainersAfter(error: unknown): void {
+    if (this.#stopped === undefined && this.#state.dir !== undefined && isSkeinError(error, 'ERR_SKEIN_STORAGE'))
+      this.#keepsContainers = true
   }
 
   async #stop(drain: boolean, timeoutMs: number, failure: unknown): Promise<void> {

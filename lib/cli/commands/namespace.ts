@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { memory } from '../../base/size-text.js'
 import { parseMemoryBytes } from '../../compose/memory.js'
 import type { Namespace, NamespaceDetail } from '../../contract/namespaces.js'
+import { listOf } from '../../model/host-measures.js'
 import type { ResourceDefaults, SettingsChange } from '../../model/namespace-settings.js'
 import type { QuotaUse } from '../../model/quota.js'
 import { settingGroups } from '../../model/tenant.js'
@@ -43,6 +44,7 @@ export function addNamespaceCommands(program: Command, act: Act): void {
   const creating = add('create <name>', 'make a namespace').option('--label <key=value>', 'label; may be repeated', pair)
   for (const { flag, value, words } of Object.values(lists))
     creating.option(`--${flag} <${value}>`, `${words}; may be repeated`, items)
+  creating.option('--adopt <id>', 'give it the volumes and copies of an earlier namespace of this name')
   addAmounts(creating).action(act(create))
   add('ls', 'list the namespaces').action(act(list))
   add('inspect <name>', 'the settings of one namespace, and its use beside each quota').action(act(inspect))
@@ -109,9 +111,20 @@ function amountsOf(flags: Flags): SettingsChange {
 async function create(session: Session, name: string, flags: Flags): Promise<ExitCode> {
   const given = Object.entries(lists).flatMap(([field, { flag }]) => (flags[flag] ? [[field, flags[flag]] as const] : []))
   const labels = (flags.label ?? {}) as Readonly<Record<string, string>>
-  const spec = { name, labels, ...Object.fromEntries(given), ...amountsOf(flags) }
+  const spec = {
+    name,
+    labels,
+    ...Object.fromEntries(given),
+    ...amountsOf(flags),
+    ...(typeof flags.adopt === 'string' && { adopt: flags.adopt }),
+  }
   const made = await (await session.cluster()).namespaces.create(spec, session.call)
   session.output.value(made, `${name} is made`, name)
+  for (const { id, volumes, nodeNames } of made.earlier ?? [])
+    session.output.say([
+      `warning: an earlier namespace ${name} has left the volumes ${listOf(volumes)} on ${listOf(nodeNames)}; this one starts without them`,
+      `To give them back, run: skein namespace rm ${name}, then repeat this command with --adopt ${id}`,
+    ])
   return exitCodes.done
 }
 

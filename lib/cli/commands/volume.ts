@@ -1,5 +1,7 @@
 import type { Command } from 'commander'
+import { memory } from '../../base/size-text.js'
 import type { Volume } from '../../contract/volumes.js'
+import { ageText } from '../../model/transfer.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print.js'
@@ -21,15 +23,25 @@ export function addVolumeCommands(program: Command, act: Act): void {
   addTransferCommands(add, act)
 }
 
-const columns: readonly Column<Volume>[] = [
+const columnsAt = (wallMs: number): readonly Column<Volume>[] => [
   { head: 'NAME', text: ({ name }) => name },
   { head: 'DRIVER', text: ({ copies }) => copies[0]?.driver ?? '-' },
   { head: 'NODE', text: ({ nodeName }) => nodeName ?? '(unbound)' },
   { head: 'SERVICES', text: ({ services }) => services.join(', ') || '-' },
+  { head: 'SIZE', text: ({ sizeBytes }) => (sizeBytes === undefined ? '-' : memory(sizeBytes)) },
+  {
+    head: 'NEWEST COPY',
+    text: ({ copiedAt, isCopyOverdue }) =>
+      [copiedAt && `${ageText(wallMs - copiedAt.getTime())} ago`, isCopyOverdue && 'overdue'].filter(Boolean).join(', ') || '-',
+  },
 ]
 
 async function list(session: Session): Promise<ExitCode> {
-  session.output.list(await (await session.cluster()).volumes.list(session.call), columns, ({ name }) => name)
+  session.output.list(
+    await (await session.cluster()).volumes.list(session.call),
+    columnsAt(session.world.clock.wallMs()),
+    ({ name }) => name,
+  )
   return exitCodes.done
 }
 

@@ -61,6 +61,7 @@ export class ContainerUnit implements Unit {
   #isSignalled = false
   #hasExited = false
   #forcedAfterMs: number | undefined
+  #evictedWhy: string | undefined
   #usage: Unit['usage']
 
   constructor(parts: ContainerParts) {
@@ -124,6 +125,13 @@ export class ContainerUnit implements Unit {
     this.#forcedAfterMs ??= graceMs
     await this.#kill('SIGKILL')
     await this.#ended.promise
+  }
+
+  /** Kills a running container without a grace period. Its task fails with this reason. */
+  async evict(why: string): Promise<void> {
+    if (this.#starting === undefined) return
+    this.#evictedWhy = why
+    await this.#kill('SIGKILL')
   }
 
   async remove(): Promise<void> {
@@ -198,7 +206,8 @@ export class ContainerUnit implements Unit {
         const found = await engine.read<Inspected>(`${this.#path}/json`, deadline).catch(ignoring(404))
         if (found === undefined) return { code: killedCode, why: 'its container was removed from the engine' }
         if (!found.State.Running) {
-          const isLost = lostAtMs !== undefined || (!this.#isSignalled && (await endedWithHost(engine, found.State)))
+          const isLost =
+            lostAtMs !== undefined || (!this.#isSignalled && !this.#evictedWhy && (await endedWithHost(engine, found.State)))
           return isLost ? { code: found.State.ExitCode, why: engineLostMessage } : this.#endOf(found)
         }
         lostAtMs = undefined
@@ -216,6 +225,7 @@ export class ContainerUnit implements Unit {
   }
 
   #endOf({ State: { ExitCode: code, OOMKilled } }: Inspected): UnitEnd {
+    if (code === killedCode && this.#evictedWhy !== undefined) return { code, why: this.#evictedWhy }
     if (code === killedCode && this.#forcedAfterMs !== undefined)
       return { code, why: `did not stop within ${this.#forcedAfterMs} ms and was killed` }
     const { memoryBytes } = this.#parts.task.spec.limit

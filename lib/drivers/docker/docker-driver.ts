@@ -5,6 +5,7 @@ import { abortable } from '../../base/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import { silentLogger } from '../../base/logger.js'
+import { filledDiskMessage } from '../../model/disk.js'
 import type { HealthCheck } from '../../model/health.js'
 import type { DriverStatus } from '../../model/node.js'
 import { type Scoped, withoutScopes } from '../../model/scope.js'
@@ -27,6 +28,7 @@ import {
 } from './create-body.js'
 import type { DockerData } from './data/docker-data.js'
 import { DefaultBridge, defaultBridgeName } from './default-bridge.js'
+import { EngineDisk } from './disk/engine-disk.js'
 import { Engine, ignoring, statusOf } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
 import { HostCheck } from './host/host-check.js'
@@ -95,6 +97,7 @@ const requestsAtOnceMax = 8
 
 /** The driver for one start of one peer. */
 class DockerDriver {
+  readonly disk: EngineDisk
   readonly #settings: DockerSettings
   readonly #host: DriverHost
   readonly #engine: Engine
@@ -152,6 +155,8 @@ class DockerDriver {
       isWanted: (task) => this.#tasks.has(task),
     })
     this.#sent = new SentFiles({ ...host, engine: this.#engine, cluster: () => store.host.cluster })
+    const root = () => this.#watch.info?.DockerRootDir
+    this.disk = new EngineDisk({ ...host, engine: this.#engine, root, cluster: () => store.host.cluster })
     this.#dir = settings.dir ?? host.dir
     const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
     this.#shelf = new LogShelf({
@@ -241,7 +246,9 @@ class DockerDriver {
         if (task.spec.selfFenceAfterMs !== undefined)
           this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
         await this.#rejoin(task, found)
-        units.set(task.id, this.#unit(task, found.Id, imageHealth).adopt(found))
+        const unit = this.#unit(task, found.Id, imageHealth)
+        await this.disk.watch(task, found.Id, 'running', () => unit.evict(filledDiskMessage))
+        units.set(task.id, unit.adopt(found))
       }
     } catch (error) {
       this.#host.logger.warn({ why: messageOf(error) }, 'could not take over the containers of the last start')
@@ -266,6 +273,7 @@ class DockerDriver {
   async close(): Promise<void> {
     const timer = setTimeout(() => this.#engine.close(), answerWithinMs)
     this.#sent.close()
+    await this.disk.close()
     await this.#hostCheck.close()
     await (await this.#transfers)?.close()
     await Promise.allSettled(this.#pending)
@@ -283,6 +291,7 @@ class DockerDriver {
     let id: string | undefined
     this.#tasks.add(task.id)
     try {
+      await this.disk.awaitRoom(task, signal)
       const info = await this.#ready()
       admit(task, info, this.#settings)
       const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
@@ -315,8 +324,10 @@ class DockerDriver {
         await this.#engine.call('POST', `/networks/${network.id}/connect`, {
           body: { Container: id, EndpointConfig: endpointOf(network) },
         })
+      const unit = this.#unit(task, id, imageHealth)
+      await this.disk.watch(task, id, 'new', () => unit.evict(filledDiskMessage))
       signal.throwIfAborted()
-      return this.#unit(task, id, imageHealth)
+      return unit
     } catch (cause) {
       await this.#release(task, id)
       if (!signal.aborted) this.#failed()
@@ -420,6 +431,7 @@ class DockerDriver {
       failed: () => this.#failed(),
       entered: (phase) => this.#names.entered(task.id, phase),
       awaitPredecessors: async (signal) => {
+        await this.disk.awaitRoom(task, signal)
         await this.#data.awaitPredecessors(task, signal)
         await this.#sent.beforeStart(task, id, signal)
       },
@@ -434,6 +446,7 @@ class DockerDriver {
 
   async #release(task: Assigned, container: string | undefined): Promise<void> {
     const later = (error: unknown): void => this.#sweepLater(error)
+    this.disk.release(task.id)
     await this.#files.remove(task).catch(later)
     await this.#sent.release(task, container, async () => {
       if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)

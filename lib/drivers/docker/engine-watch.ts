@@ -35,7 +35,7 @@ const troubledPeriodMs = 1_000
 /** With a shorter deadline, an engine that starts many containers on a small host would count as slow. */
 export const answerWithinMs = 10_000
 /** Below this, containers fail in obscure ways. A larger reserve would shut out nodes that can still run small images. */
-const freeBytesMin = 32 * 1024 ** 2
+export const freeBytesMin = 32 * 1024 ** 2
 
 export class EngineWatch {
   readonly #engine: Engine

@@ -11,6 +11,7 @@ import { Builds } from './build/builds.js'
 import { BuildCache } from './build/cache.js'
 import { askHelper, type CredentialHelpers } from './credential-helpers.js'
 import type { DockerData } from './data/docker-data.js'
+import type { EngineDisk } from './disk/engine-disk.js'
 import type { Engine } from './engine.js'
 import { ImageLedger } from './image-ledger.js'
 import { loadImage } from './image-load.js'
@@ -34,6 +35,7 @@ export interface ReadyImage {
 export interface StoreDriver {
   readonly engine: Engine
   readonly dir: string | undefined
+  readonly disk: Pick<EngineDisk, 'calls'>
   checkHost(): Promise<readonly HostProblem[]>
   transfers(): Promise<DockerData>
   withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void>
@@ -121,6 +123,8 @@ export class DockerStore implements EngineStore {
       return withVolumes ? Object.keys(info.Config?.Volumes ?? {}) : null
     },
   })
+
+  readonly disk: NonNullable<EngineStore['disk']> = () => this.#driver().disk.calls
 
   constructor(driver: () => StoreDriver, helpers: CredentialHelpers = {}) {
     this.#helpers = helpers

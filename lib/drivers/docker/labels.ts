@@ -1,4 +1,5 @@
 import type { InNamespace } from '../../model/namespace.js'
+import { clusterLabel } from '../../model/volume.js'
 
 /** The labels by which a peer recognises its containers and networks. It touches nothing that lacks its node's id. */
 export const label = {
@@ -24,7 +25,7 @@ export function ofNode(node: string): string {
 }
 
 export const volumeLabel = {
-  cluster: 'skein.cluster',
+  cluster: clusterLabel,
   /** Tells a volume from a later one of the same name. */
   id: 'skein.volume.id',
   /** `SERVICE.SLOT`, on a volume that holds an image's own VOLUME. */

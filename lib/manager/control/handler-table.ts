@@ -94,7 +94,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...transferHandlers(world, { submit, once }),
     ...usageHandlers(world),
     ...volumeHandlers(world, { submit, once }),
-    ...namespaceHandlers(view, { submit, once }, (name) => refuseUnboundVolumes(world, name)),
+    ...namespaceHandlers(view, { submit, once }, (name) => refuseUnboundVolumes(world, name), world.engines),
     ...networkHandlers({ view, submit, once }),
     ...kvHandlers(store, { submit, once }),
     ...machineHandlers(world, { submit, once }),

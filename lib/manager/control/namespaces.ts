@@ -9,6 +9,8 @@ import { checkSettings } from '../../model/namespace-settings.js'
 import { contentsOf, findNamespace } from '../../store/nouns/namespace/queries.js'
 import { quotas, usageOf } from '../../store/nouns/namespace/quotas.js'
 import type { View } from '../../store/view.js'
+import { adoptOps, earlierData } from '../disks/earlier.js'
+import { type Engines, lookUpMs } from '../engines/engines.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
@@ -20,19 +22,28 @@ export function namespaceHandlers(
   view: () => View,
   { submit, once }: Writer,
   refuseUnboundVolumes: (namespace: string) => Promise<void>,
+  engines: Engines,
 ): Handlers<keyof typeof namespaceVerbs> {
   const recordOf = (name: string): NamespaceRecord =>
     name === defaultNamespace ? defaultOf(view()) : findNamespace(view(), name)
   const shown = (name: string): NamespaceDetail => ({ ...present(recordOf(name)), usage: usageOf(view(), name) })
   return {
-    'namespaces.create': async ({ name, labels, settings: given = {} }, context) => {
+    'namespaces.create': async ({ name, labels, settings: given = {}, adopt }, context) => {
       const settings = checkSettings(given, quotas)
-      const id = idFrom(context.requestId)
-      await submit(
-        [{ op: 'namespace.create', id, name: checkNamespaceName(name), labels: checkLabels(labels), settings }],
-        context,
-      )
-      return shown(name)
+      const id = adopt ?? idFrom(context.requestId)
+      const create = {
+        op: 'namespace.create',
+        id,
+        name: checkNamespaceName(name),
+        labels: checkLabels(labels),
+        settings,
+      } as const
+      const answers = await engines.askAll(engines.nodes(), 'listVolumes', {}, lookUpMs / 2)
+      // If the name is taken, the command is refused, or is a repetition.
+      const adopted = adopt === undefined || view().namespace(name) !== undefined ? [] : adoptOps(view(), answers, name, adopt)
+      await submit([create, ...adopted], context)
+      const earlier = earlierData(view(), answers).get(name)
+      return { ...shown(name), ...(earlier && { earlier }) }
     },
     'namespaces.get': async ({ name }, { principal }) => {
       refuseForeign(principal, name, 'namespaces.get')

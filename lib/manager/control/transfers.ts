@@ -6,6 +6,7 @@ import { pause } from '../../base/pause.js'
 import { homeOf as namespaceOfCaller } from '../../contract/principal.js'
 import type { SpareCopy, transferVerbs, VolumeTransfer } from '../../contract/transfers.js'
 import { frameOf } from '../../files/mirror/changes.js'
+import { holdsCopy } from '../../model/copy-volume.js'
 import { volumeNameForm } from '../../model/mount.js'
 import { inNamespace, type Sight, sees } from '../../model/namespace.js'
 import { isTerminal } from '../../model/task.js'
@@ -20,8 +21,9 @@ import { findNode } from '../../store/index.js'
 import { activeTransferOf, copiesOf, groupOf, isInUse, nodeOfSpare, tasksWithData } from '../../store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
+import { presentSpares } from '../disks/present-spares.js'
 import { faultOfData, movePlan, refusal, restorePlan, returnPlan, sameNamespace, senderOf } from '../volumes/begin.js'
-import { bytesLeftIn, holdsCopy, placesOf } from '../volumes/places.js'
+import { bytesLeftIn, placesOf } from '../volumes/places.js'
 import { destinationOf, seenPlaces } from '../volumes/seen-data.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
@@ -161,7 +163,7 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
     },
     'volumes.copies': async (_params, context) => {
       const spares = [...view().spares()].filter((each) => !each.isDropped && sees(context, each)).sort((a, b) => b.atMs - a.atMs)
-      return { items: spares.map(shownSpare), version: view().version, stale: false }
+      return { items: (await presentSpares(world, spares)).map(shownSpare), version: view().version, stale: false }
     },
     'volumes.discard': ({ id }, context) =>
       once(context, async () => {
@@ -268,6 +270,7 @@ function shown(view: View, transfer: Transfer): VolumeTransfer {
 }
 
 function shownSpare({ id, namespace, kind, names, nodeName, sizeBytes, atMs }: Spare): SpareCopy {
-  const volumes = names.map(unscopedData)
+  // The data of an earlier namespace keeps its full name.
+  const volumes = namespace === undefined ? names : names.map(unscopedData)
   return { id, ...inNamespace(namespace), kind: kind as SpareCopy['kind'], volumes, nodeName, sizeBytes, takenAt: new Date(atMs) }
 }

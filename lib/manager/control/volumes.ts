@@ -2,6 +2,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import type { Volume, VolumeCopy, volumeVerbs } from '../../contract/volumes.js'
+import { holdsCopy } from '../../model/copy-volume.js'
 import { engineDriverOf } from '../../model/driver-status.js'
 import { copyNameOf, copyPathOf } from '../../model/files.js'
 import { volumeNameForm } from '../../model/mount.js'
@@ -9,6 +10,7 @@ import { inNamespace, namespaceOf, type Sight, sees } from '../../model/namespac
 import { newServiceSpec } from '../../model/new-spec.js'
 import { isTerminal } from '../../model/task.js'
 import {
+  clusterLabel,
   dataOf,
   dataWords,
   isPath,
@@ -19,6 +21,7 @@ import {
   unscopedData,
   volumesOf,
 } from '../../model/volume.js'
+import { figuresOfData } from '../../orchestrator/volumes/figures.js'
 import type { Op } from '../../store/command.js'
 import { findNode } from '../../store/index.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
@@ -26,9 +29,9 @@ import { refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
 import { refuseBusy } from '../../store/nouns/transfer/ends.js'
 import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
+import { isDescribed } from '../disks/copies.js'
 import { admitTask } from '../volumes/admit.js'
 import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
-import { holdsCopy } from '../volumes/places.js'
 import { type BindOp, rebindOps } from '../volumes/rebind.js'
 import { reserveOps } from '../volumes/reserve.js'
 import { checkedOps, keptOps, releasedCopy } from '../volumes/sent-files.js'
@@ -40,7 +43,7 @@ import type { Writer } from './writer.js'
 /** An engine that takes longer is left out of the list. */
 const listWithinMs = 5_000
 
-type VolumeWorld = Pick<ControlWorld, 'store' | 'engines'>
+type VolumeWorld = Pick<ControlWorld, 'store' | 'engines' | 'clock'>
 
 export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Handlers<keyof typeof volumeVerbs> {
   const view = () => world.store.view()
@@ -226,8 +229,8 @@ function noSuchVolume(binding: string, ref = unscopedData(binding)): SkeinError<
   return new SkeinError('ERR_SKEIN_NOT_FOUND', `volume ${ref}: there is none; see the list of volumes`, { kind: 'volume', ref })
 }
 
-/** Leaves out the engines' volumes that the cluster neither created nor adopted. */
-async function listVolumes({ store, engines }: VolumeWorld): Promise<readonly Volume[]> {
+/** Leaves out the engines' volumes that neither the cluster nor one that it was restored from has created or adopted. */
+async function listVolumes({ store, engines, clock }: VolumeWorld): Promise<readonly Volume[]> {
   const answers = await engines.askAll(engines.nodes(), 'listVolumes', {}, listWithinMs)
   const view = store.view()
   const copies = new Map<string, VolumeCopy[]>([...view.volumes()].map(({ name }) => [name, []]))
@@ -237,12 +240,15 @@ async function listVolumes({ store, engines }: VolumeWorld): Promise<readonly Vo
     for (const { name, driver, mountpoint, labels, isOurs, isOnNodeDisk } of answer.filter((each) => !ofPaths.has(each.name))) {
       const home = homeOf(view, name)
       const isAdopted = home === undefined ? view.volume(name) !== undefined && !isOnNodeDisk : home.node === node.id
-      if ((!isOurs && !isAdopted) || holdsCopy(name)) continue
+      const isInherited = view.volume(name) === undefined && view.cluster?.restoredFrom?.includes(labels[clusterLabel] ?? '')
+      // A copy without a record and a note may be incomplete, so only an operator can judge it.
+      if (holdsCopy(name) ? !isInherited || isDescribed(view, name, answer) : !isOurs && !isAdopted && !isInherited) continue
       if (!copies.has(name)) copies.set(name, [])
       copies.get(name)?.push({ node: node.id, nodeName: node.name, driver, mountpoint, labels })
     }
   }
   const users = usersByVolume(view)
+  const figuresOf = figuresOfData(view, clock.wallMs())
   return [...copies.keys()].sort().map((name) => {
     const { node, nodeName } = homeOf(view, name) ?? {}
     const services = [...(users.get(name) ?? [])].sort()
@@ -254,6 +260,7 @@ async function listVolumes({ store, engines }: VolumeWorld): Promise<readonly Vo
       services,
       copies: copies.get(name) ?? [],
       ...(view.volume(name)?.isUnchanged && { isUnchanged: true }),
+      ...figuresOf(name),
     }
   })
 }

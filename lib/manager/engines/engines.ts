@@ -99,6 +99,14 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   offerUpload: offerSchema,
   endData: v.null(),
   discardData: v.null(),
+  measureData: v.object({
+    data: v.pipe(
+      v.array(v.object({ source: v.pipe(words, v.maxLength(4_096)), sizeBytes: v.exactOptional(size), writers: v.array(words) })),
+      v.maxLength(10_000),
+    ),
+    fillers: v.array(words),
+  }),
+  noteCopy: v.null(),
 }
 
 /** The leader's access to the container engines of the nodes. */

@@ -5,6 +5,7 @@ import { inNamespace } from '../../model/namespace.js'
 import { withNamespaceFlag } from '../../model/namespace-flag.js'
 import { type Facts, type Found, joined } from './facts.js'
 import { findBlobs, findCertificates, findTransfers, findVolumes } from './of-data.js'
+import { findDisks, findEarlierData } from './of-disks.js'
 import { findDuties } from './of-duties.js'
 import { findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
 import { findQueues } from './of-queues.js'
@@ -55,6 +56,8 @@ export function findAll(facts: Facts): readonly Found[] {
     ...findCertificates(facts),
     ...findTransfers(facts),
     ...findVolumes(facts),
+    ...findDisks(facts),
+    ...findEarlierData(facts),
     ...findBlobs(facts),
     ...findHosts(facts, nodes),
     ...findReleases(facts),

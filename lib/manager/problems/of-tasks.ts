@@ -9,6 +9,7 @@ import { activeTransferOf } from '../../store/nouns/transfer/queries.js'
 import { boundVolumesOfTask } from '../../store/nouns/volume/queries.js'
 import { copyNote, homesNote } from '../volumes/homes-note.js'
 import { counted, type Facts, type Found, joined, nodeProblemId } from './facts.js'
+import { holdProblemIds } from './of-disks.js'
 import { type SlotTrouble, troubleKinds, troublesOf } from './slot-troubles.js'
 
 /** How long tasks may start, while none serves and while others serve. The first is below the 10 s after which clients' failures need a cause. */
@@ -57,6 +58,7 @@ export function ofTasks(
       ? `${subject} keeps crashing`
       : `${subject} runs ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${shown.ready === undefined ? 'healthy' : 'ready'}`}`
   const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(facts, name, worst)
+  const holds = worst === undefined ? [] : holdProblemIds(facts, worst.task)
   const isLoopOfAll = troubles.filter(({ kind }) => kind === 'looping').length >= running
   const failsClients = isOut && !isFirstStart(service, worst, nowMs)
   return {
@@ -69,8 +71,9 @@ export function ofTasks(
     scope: namespaceOf(service),
     service: service.id,
     sinceMs: worst === undefined ? nodes.get(causes[0] ?? '')?.sinceMs : worst.sinceMs,
+    ...(holds.length > 0 && { causes: holds }),
     ...(isOfNodes && { causes: causes.map(nodeProblemId) }),
-    asEffect: isOfNodes ? `${title}${ways && ` (${ways})`}` : `${title}: ${reason}`,
+    asEffect: isOfNodes || holds.length > 0 ? `${title}${ways && ` (${ways})`}` : `${title}: ${reason}`,
   }
 }
 

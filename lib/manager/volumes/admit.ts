@@ -23,6 +23,7 @@ import { occupantOf } from '../../store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, dataOfTask, hasMarks, homeOf, homesOfTask, lastRunOf } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import type { ControlWorld } from '../control/world.js'
+import { holdWhy } from '../disks/holds.js'
 import { lookUpMs } from '../engines/engines.js'
 import { displaceOps, rebindOps } from './rebind.js'
 import { type Copy, judgeData } from './verdict.js'
@@ -51,6 +52,10 @@ export async function admitTask(
   if (homesOfTask(view, task).some((home) => home.node !== ref)) return waiting(displaceOps(view, [task]))
   const occupied = occupiedWhy(view, task)
   if (occupied !== undefined) return waiting(explainOps(view, task, occupied))
+  const { mounts = [] } = view.spec(task.service, task.specVersion)?.task ?? {}
+  const mayWrite = imagePaths.length > 0 || mounts.some(({ type, readOnly }) => type !== 'tmpfs' && !readOnly)
+  const held = mayWrite ? holdWhy(view, task, 'quota') : undefined
+  if (held !== undefined) return waiting(explainOps(view, task, held))
   const mounted = mountedBy(view, task)
   const sources = mounted.map(({ binding }) => sourceOf(binding.name))
   const isFirstUse = hasMarks(view) && mounted.some(({ binding }) => isSought(binding, task))
@@ -127,7 +132,7 @@ function isCandidate(view: View, task: Task, name: string, node: Node): boolean 
 }
 
 /** Only a preparing task can show a reason. A task that was ready before its peer restarted makes way for a new one. */
-function explainOps(view: View, task: Task, why: string): readonly Op[] {
+export function explainOps(view: View, task: Task, why: string): readonly Op[] {
   if (task.observed === 'ready') return displaceOps(view, [task])
   const byHand = hasMarks(view) ? '' : '; until all managers are upgraded, create or free the volume by hand'
   const message = `${dataWaitWords}${why}${byHand}`

@@ -7,6 +7,7 @@ import { homesFor } from '../../scheduler/index.js'
 import { copiesOf, nodeOfSpare } from '../../store/nouns/transfer/queries.js'
 import { homesOfTask } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
+import { holdsOn } from '../disks/holds.js'
 
 /** Names the homes that `reason` does not, and gives a task that waits for its data's node the ways out. */
 export function homesNote(view: View, task: Task, reason: string): string {
@@ -29,7 +30,7 @@ export function homesNote(view: View, task: Task, reason: string): string {
 export function copyNote(view: View, task: Task, nowMs: number): string {
   for (const { volume, node } of homesOfTask(view, task)) {
     const isLost = (view.node(node)?.state ?? 'down') === 'down'
-    if (!isLost && !(task.observed === 'preparing' && waitsForData(task.message))) continue
+    if (!isLost && !(task.observed === 'preparing' && waitsForData(task.message) && !holdsOn(view, task).length)) continue
     const source = [...view.spares()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))
     if (source !== undefined && view.node(source.node)?.state === 'ready')
       return `; ${source.nodeName} keeps the ${dataWords(volume)} as it was before its move: \`skein volume move ${shellName(volume)} --back\` starts from it, without the later changes`

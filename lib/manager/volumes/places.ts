@@ -1,5 +1,7 @@
 /** Where on its nodes the data of a transfer lies, and how much a copy may hold. Pure. */
+
 import type { DataPlace } from '../../drivers/engine-data.js'
+import { copyVolumeOf } from '../../model/copy-volume.js'
 import { liesApart, type Spare, type Transfer } from '../../model/transfer.js'
 import { quotaOf } from '../../store/nouns/namespace/quotas.js'
 import { sparesIn } from '../../store/nouns/transfer/queries.js'
@@ -7,16 +9,6 @@ import type { View } from '../../store/view.js'
 
 export function placesOf(spare: Pick<Spare, 'id' | 'kind' | 'sources'>): readonly DataPlace[] {
   return spare.sources.map((source, part) => (liesApart(spare) ? { source: copyVolumeOf(spare.id), part } : { source }))
-}
-
-const copyPrefix = 'skein-copy-'
-
-function copyVolumeOf(id: string): string {
-  return copyPrefix + id
-}
-
-export function holdsCopy(volume: string): boolean {
-  return volume.startsWith(copyPrefix)
 }
 
 export function sentPlacesOf({ spare: id, parts }: Transfer): readonly DataPlace[] {

@@ -17,7 +17,7 @@ const requestSchema = v.object({ method: v.string(), params: v.looseObject({}) }
 export async function callEngine(drivers: readonly RuntimeDriver[], request: unknown, signal: AbortSignal): Promise<unknown> {
   const { method, params } = read(requestSchema, request)
   const store = drivers.find(({ store }) => store !== undefined)?.store
-  const calls = Object.hasOwn(store?.calls ?? {}, method) ? store?.calls : await store?.data?.()
+  const calls = [store?.calls, store?.disk?.()].find((each) => each && Object.hasOwn(each, method)) ?? (await store?.data?.())
   if (calls === undefined || !Object.hasOwn(calls, method))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `no engine here answers ${method}`, { what: 'engine' })
   return await (calls as unknown as Record<EngineMethod, (params: never, signal: AbortSignal) => unknown>)[

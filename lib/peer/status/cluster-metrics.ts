@@ -9,7 +9,7 @@ import { taskStates } from '../../model/task.js'
 import type { View } from '../../store/view.js'
 import type { MetricValues } from '../../web/monitoring/prometheus.js'
 import type { Metrics } from '../types.js'
-import { queueMetrics, workloadMetrics } from './workload-metrics.js'
+import { queueMetrics, volumeMetrics, workloadMetrics } from './workload-metrics.js'
 
 /** Well below the 10 s after which Prometheus gives a scrape up. */
 const call = { deadlineMs: 2_000 }
@@ -28,6 +28,7 @@ export async function leaderMetrics(cluster: Cluster, manager: Manager, clock: C
   return {
     ...clusterMetrics(view, services, manager.routeCertificates()),
     ...workloadMetrics({ view, wallMs: clock.wallMs(), services, nodes, usage, problems, restartsOf }),
+    ...volumeMetrics(view, clock.wallMs()),
     ...queueMetrics(queues?.items ?? []),
   }
 }

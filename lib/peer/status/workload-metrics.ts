@@ -1,12 +1,18 @@
-/** The series of services, jobs, duties, queues and nodes. docs/reference/metrics.md describes each. Pure. */
+/** The series of services, jobs, duties, queues, volumes and nodes. docs/reference/metrics.md describes each. Pure. */
+
 import type { Node } from '../../contract/nodes.js'
 import type { ProblemList } from '../../contract/problems.js'
 import type { QueueStatus } from '../../contract/queues.js'
 import type { Service } from '../../contract/service-state.js'
 import type { ClusterUsage } from '../../contract/usage.js'
 import { type DutyRecord, nameKey } from '../../model/lease.js'
-import type { InNamespace } from '../../model/namespace.js'
+import { type InNamespace, inNamespace } from '../../model/namespace.js'
 import { settledMs } from '../../model/task.js'
+import { unscopedData } from '../../model/volume.js'
+import { figuresOfData } from '../../orchestrator/volumes/figures.js'
+import { sizesByName } from '../../store/nouns/disk/queries.js'
+import { copiesOf } from '../../store/nouns/transfer/queries.js'
+import { namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import type { Labels, MetricValues, Sample } from '../../web/monitoring/prometheus.js'
 
@@ -72,6 +78,22 @@ export function workloadMetrics({ view, wallMs, services, nodes, usage, problems
       skein_problems: (severity) => problems?.items.filter((problem) => problem.severity === severity).length,
     }),
   }
+}
+
+export function volumeMetrics(view: View, wallMs: number): MetricValues {
+  const figuresOf = figuresOfData(view, wallMs)
+  const names = new Set([...Array.from(view.volumes(), ({ name }) => name), ...sizesByName(view).keys()])
+  const volumes = [...names].map((name) => ({ name, ...inNamespace(namespaceOfData(view, name)), ...figuresOf(name) }))
+  return seriesOf(
+    volumes,
+    (each) => labelsOf(each, { volume: each.namespace === undefined ? each.name : unscopedData(each.name) }),
+    {
+      skein_volume_size_bytes: ({ sizeBytes }) => sizeBytes,
+      skein_volume_copies: ({ name }) => copiesOf(view, name).length,
+      skein_volume_copy_age_seconds: ({ copiedAt }) => copiedAt && Math.max(0, wallMs - copiedAt.getTime()) / 1_000,
+      skein_volume_copy_overdue: ({ isCopyOverdue = false }) => isCopyOverdue,
+    },
+  )
 }
 
 export function queueMetrics(queues: readonly QueueStatus[]): MetricValues {

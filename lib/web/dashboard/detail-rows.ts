@@ -1,11 +1,14 @@
 /** Turns versions, runs, releases and plans into what the page shows. Pure. */
+import { memory } from '../../base/size-text.js'
 import type { StackRelease } from '../../contract/releases.js'
 import type { ServiceVersion } from '../../contract/rollouts.js'
 import type { PastRun } from '../../contract/service-state.js'
+import type { Volume } from '../../contract/volumes.js'
 import { clipped } from '../../model/event.js'
 import type { HttpPorts, Route } from '../../model/http-route.js'
+import { qualifiedName } from '../../model/namespace.js'
 import type { DrainedService, FieldChange } from '../../model/service-plan.js'
-import type { Line, ReleaseRow, RunRow, Tone, VersionRow } from './protocol.js'
+import type { Line, ReleaseRow, RunRow, Tone, VersionRow, VolumeRow } from './protocol.js'
 import { compareTones } from './summary.js'
 
 const tones: Readonly<Record<string, Tone>> = { good: 'ok', succeeded: 'ok', failed: 'bad', 'timed-out': 'bad', running: 'busy' }
@@ -67,4 +70,16 @@ export function drainLines(plans: readonly DrainedService[]): Line[] {
     return { tone: unplaced ? 'bad' : isDown ? 'warn' : 'ok', text: `${name}: ${parts.filter(Boolean).join('; ')}` }
   })
   return lines.sort((a, b) => compareTones(a.tone, b.tone))
+}
+
+export function volumeRow(volume: Volume): VolumeRow {
+  const { name, nodeName = 'unbound', services, sizeBytes, copiedAt, isCopyOverdue = false } = volume
+  return {
+    name: qualifiedName(volume, name),
+    nodeName,
+    services: services.map((service) => (service.includes('/') ? service : qualifiedName(volume, service))),
+    size: sizeBytes === undefined ? 'unknown' : memory(sizeBytes),
+    copiedAtMs: copiedAt?.getTime(),
+    isCopyOverdue,
+  }
 }

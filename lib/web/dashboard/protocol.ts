@@ -219,6 +219,18 @@ export interface Reads {
   /** Empty if the cluster keeps no hour, or the session may not see it. */
   readonly history: readonly Point[]
   readonly taskUsage: readonly UsageRow[]
+  /** The largest first. Empty if the session may not list volumes. */
+  readonly volumes: readonly VolumeRow[]
+}
+
+export interface VolumeRow {
+  readonly name: string
+  readonly nodeName: string
+  /** Qualified names. */
+  readonly services: readonly string[]
+  readonly size: string
+  readonly copiedAtMs: number | undefined
+  readonly isCopyOverdue: boolean
 }
 
 export type ServiceVerb = 'scale' | 'restart' | 'run' | 'promote' | 'abort' | 'resume'

@@ -10,7 +10,7 @@ import { qualifiedName } from '../../model/namespace.js'
 import { guardWarnings } from '../../model/route-guards.js'
 import { stackLabel } from '../../model/stack-label.js'
 import { stackOf } from './actions.js'
-import { drainLines, releaseRow, routeUrls, runRow, versionRow } from './detail-rows.js'
+import { drainLines, releaseRow, routeUrls, runRow, versionRow, volumeRow } from './detail-rows.js'
 import type { Reads } from './protocol.js'
 import { usageRow } from './rows.js'
 
@@ -78,6 +78,15 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
       return points.map(({ at, ...figures }) => ({ atMs: at.getTime(), ...figures }))
     } catch (error) {
       // A key of one namespace may not see the hour of a node.
+      if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_FORBIDDEN'])) throw error
+      return []
+    }
+  },
+  async volumes({ cluster, signal }) {
+    try {
+      const { items } = await cluster.volumes.list({ signal })
+      return items.toSorted((a, b) => (b.sizeBytes ?? 0) - (a.sizeBytes ?? 0)).map(volumeRow)
+    } catch (error) {
       if (!isOneOf(error, [...ofOlderCluster, 'ERR_SKEIN_FORBIDDEN'])) throw error
       return []
     }

@@ -6,6 +6,7 @@ import type { Run } from '../../../lib/model/lease.js'
 import { type BenchCluster, specOf } from '../../orchestrator/bench-cluster.js'
 import { JobCluster } from '../../orchestrator/job-cluster.js'
 import { World } from '../../orchestrator/rollout/world.js'
+import { mounting } from '../../scheduler/data-cluster.js'
 
 function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = {}): Facts {
   return {
@@ -213,9 +214,17 @@ t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the
   world.apply({ op: 'host.checked', node, findings: [{ check: 'names', text: 'names do not resolve', remedy: 'install ip' }] })
   const checkedAt = new Date(world.nowMs)
   world.run(300_000)
-  const spec = { ...world.web.spec, autoscale: { min: 1, max: 1, cpu: 50 }, backup: { cron: '0 0 * * *' } }
+  const spec = { ...world.web.spec, autoscale: { min: 1, max: 1, cpu: 50 } }
   const autoscaled = { replicas: 1, atMs: 0, reason: '', obstacle: { kind: 'max', text: 'raise it' } } as const
   tables.write({ kind: 'service', key: world.id, record: { ...world.web, spec, autoscaled } })
+  world.apply(
+    {
+      op: 'service.create',
+      id: 'stopped00000',
+      spec: { name: 'stopped', mode: { replicas: 0 }, task: mounting(0, ['data']).task, backup: { cron: '0 0 * * *' } },
+    },
+    { op: 'volume.bind', name: 'data', node, hasData: true },
+  )
   const ends = { from: { node, nodeName: 'n1' }, to: { node, nodeName: 'n1' } }
   const counts = { pass: 0, interruptions: 0, copiedBytes: 0, totalBytes: 0, startedAtMs: 1, phaseAtMs: 1, scheduledAtMs: 1 }
   const copy = {
@@ -224,7 +233,6 @@ t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the
     names: ['data'],
     parts: [],
     isCaughtUp: false,
-    task: `${world.id}.1.1`,
     ...ends,
     ...counts,
   } as const
@@ -252,6 +260,10 @@ t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the
   t.same(
     listOf(world).map(({ kind }) => kind),
     ['autoscale'],
+  )
+  t.equal(
+    titlesOf(world, { wallMs: world.nowMs + 2 * 86_400_000 }).at(-1),
+    'warning: The scheduled copy of the volume data is overdue',
   )
 })
 

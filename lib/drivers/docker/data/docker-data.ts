@@ -1,6 +1,8 @@
 /** Answers the leader's calls about moving and copying data. Loaded on first use. */
+
 import { changesIn } from '../../../files/mirror/changes.js'
 import type { RootLook } from '../../../files/mirror/commands.js'
+import { copyVolumeOf, noteVolumeOf } from '../../../model/copy-volume.js'
 import { isWithin } from '../../../model/transfer.js'
 import { isPath } from '../../../model/volume.js'
 import type { DataCalls, DataPlace } from '../../engine-data.js'
@@ -84,6 +86,8 @@ export class DockerData {
     const [user] = await containersAt(engine, places, 'any')
     if (user !== undefined) throw new Error(`the container ${nameOf(user)} uses it`)
     const paths = places.filter(({ source }) => volumeAt(source) === undefined)
+    // A copy that is half deleted must not pass for a complete one.
+    if (places.some(({ source }) => source === copyVolumeOf(id))) await removeVolume(engine, noteVolumeOf(id), signal)
     if (paths.length > 0) await this.#once('clear', paths, signal)
     for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? [])))
       if (!onlyOwn || (await findVolume(engine, name))?.Labels?.[volumeLabel.id] === id) await removeVolume(engine, name, signal)

@@ -7,6 +7,7 @@ import { Problems } from './problems.js'
 import { useSite } from './site.js'
 import { Tasks } from './tasks.js'
 import { Timeline } from './timeline.js'
+import { Volumes } from './volumes.js'
 
 export function NodePage({ node }: { node: NodeRow }) {
   const { tasks, events, problems, isOld } = useSite()
@@ -39,6 +40,7 @@ export function NodePage({ node }: { node: NodeRow }) {
       <Problems about={[id]} here={id} />
       <Graphs of="node" path={id} />
       <Tasks tasks={tasks.filter((task) => task.node === id)} of={{ kind: 'node', id }} />
+      <Volumes where={({ nodeName }) => nodeName === name} />
       <Timeline events={events.filter((event) => (event.kind === 'node' || event.kind === 'leader') && event.name === name)} />
     </>
   )

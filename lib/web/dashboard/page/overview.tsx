@@ -1,4 +1,5 @@
 /** The first page: what is wrong, the main figures, and every service and node. */
+
 import { useState } from 'preact/hooks'
 import type { StatusRow, Tone } from '../protocol.js'
 import { Nodes } from './nodes.js'
@@ -6,6 +7,7 @@ import { Problems } from './problems.js'
 import { Services } from './services.js'
 import { useSite } from './site.js'
 import { Timeline } from './timeline.js'
+import { Volumes } from './volumes.js'
 
 export function Overview({ status }: { status: StatusRow | undefined }) {
   const { nodes, services, tasks, events } = useSite()
@@ -29,6 +31,7 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
       <Problems />
       {status && <Figures {...status} />}
       <Services services={services.filter(({ id }) => found.has(id))} tools={filter} />
+      <Volumes where={({ name, nodeName, services }) => matches(name, nodeName, ...services)} />
       <div class="split">
         <Nodes nodes={nodes.filter(({ id }) => found.has(id))} tasks={foundTasks} />
         <Timeline events={events.filter(({ name, detail, by = '' }) => matches(name, detail, by))} />

@@ -11,6 +11,7 @@ import { useSite } from './site.js'
 import { Tasks } from './tasks.js'
 import { Timeline } from './timeline.js'
 import { useRead } from './use-cluster.js'
+import { Volumes } from './volumes.js'
 
 export function ServicePage({ service }: { service: ServiceRow }) {
   const { tasks, events, problems, isOld } = useSite()
@@ -42,6 +43,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
       <Problems about={[id]} here={id} />
       <Graphs of="service" path={id} />
       <Tasks tasks={tasks.filter((task) => task.service === id)} of={{ kind: 'service', id }} />
+      <Volumes where={({ services }) => services.includes(name)} />
       <Logs service={id} />
       <div class="split">
         <div class="stack">

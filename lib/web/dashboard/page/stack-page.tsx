@@ -8,6 +8,7 @@ import { useSite } from './site.js'
 import { Tasks } from './tasks.js'
 import { Timeline } from './timeline.js'
 import { useRead } from './use-cluster.js'
+import { Volumes } from './volumes.js'
 
 /** The outcome of a release is recorded after its services have settled. */
 const releasesEveryMs = 10_000
@@ -32,6 +33,7 @@ export function StackPage({ name, services }: { name: string; services: readonly
       <Graphs of="stack" path={path} />
       <Services services={services} isOfOneStack />
       <Tasks tasks={tasks.filter(({ service }) => ids.has(service))} />
+      <Volumes where={(volume) => volume.services.some((service) => names.has(service))} />
       <div class="split">
         <Panel title="Releases">
           <ul>

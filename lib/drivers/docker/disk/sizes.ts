@@ -1,0 +1,59 @@
+/** The ways to learn how much room data takes. Each leaves out what it cannot measure, and never rejects. */
+import { spawn } from 'node:child_process'
+import { access } from 'node:fs/promises'
+import type { Engine } from '../engine.js'
+
+export type Sizes = ReadonlyMap<string, number>
+
+/** A volume's name or a path, and the directory that has its data. */
+export interface Tree {
+  readonly source: string
+  readonly path: string
+}
+
+/** A dead network mount must not hold up the other measurements for ever. */
+const measureWithinMs = 600_000
+
+/** Only root can read all of a volume, and only if it sees the engine's files. */
+export async function canWalk({ path }: Tree): Promise<boolean> {
+  return (
+    process.getuid?.() === 0 &&
+    (await access(path).then(
+      () => true,
+      () => false,
+    ))
+  )
+}
+
+/** `du` keeps the walk off the threads that write the log. It counts hard links once, and no holes. */
+export function sizeOfTree({ source, path }: Tree, signal: AbortSignal): Promise<Sizes> {
+  return new Promise<Sizes>((resolve, reject) => {
+    const env = { PATH: '/usr/bin:/bin:/run/current-system/sw/bin', LC_ALL: 'C' }
+    const du = spawn('du', ['-skxH', path], { env, signal, timeout: measureWithinMs, stdio: ['ignore', 'pipe', 'pipe'] })
+    let [output, isDenied] = ['', false]
+    du.on('error', reject)
+    du.stdout.on('data', (chunk: Buffer) => {
+      output += chunk
+    })
+    // Files that vanish during the walk are errors too, but leave the sum right.
+    du.stderr.on('data', (chunk: Buffer) => {
+      isDenied ||= chunk.includes(': Permission denied\n')
+    })
+    du.on('close', () => resolve(new Map(isDenied || !/^\d/.test(output) ? [] : [[source, Number.parseInt(output, 10) * 1_024]])))
+  }).catch(() => new Map())
+}
+
+/** The engine measures all its volumes at once, and counts holes as data. */
+export async function sizesByEngine(engine: Engine, signal: AbortSignal): Promise<Sizes> {
+  type Usage = { readonly Volumes?: readonly { Name: string; UsageData?: { Size: number } }[] | null }
+  const request = { query: { type: 'volume' }, signal, timeoutMs: measureWithinMs }
+  const { Volumes } = await engine.read<Usage>('/system/df', request).catch((): Usage => ({}))
+  return new Map(Volumes?.flatMap(({ Name, UsageData }) => (UsageData && UsageData.Size >= 0 ? [[Name, UsageData.Size]] : [])))
+}
+
+/** What a container has written outside its mounts, under the container's id. */
+export async function sizeOfLayer(engine: Engine, container: string, signal: AbortSignal): Promise<Sizes> {
+  const request = { query: { size: true }, signal }
+  const found = await engine.read<{ SizeRw?: number }>(`/containers/${container}/json`, request).catch(() => undefined)
+  return new Map(found?.SizeRw === undefined || found.SizeRw < 0 ? [] : [[container, found.SizeRw]])
+}

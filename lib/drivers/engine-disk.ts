@@ -1,0 +1,31 @@
+/** What the leader may ask of a node about the room that data takes, and about the copies that it keeps. */
+
+export interface MeasuredData {
+  /** A volume's name in the engine, or a path. */
+  readonly source: string
+  /** Absent while the size is unknown. */
+  readonly sizeBytes?: number
+  /** The ids of the services that have a container that may write the data. Those of `default` may be left out. */
+  readonly writers: readonly string[]
+}
+
+export interface DiskReport {
+  readonly data: readonly MeasuredData[]
+  /** The ids of the services whose tasks wait, because one of them was filling the disk. */
+  readonly fillers: readonly string[]
+}
+
+/** method → [parameters, result]. */
+export interface DiskCalls {
+  /**
+   * The latest sizes of these volumes and paths, and of all volumes of these clusters, of which the present one is the first.
+   * The node decides when it measures again.
+   * With `isAwaited`, tasks wait for a smaller size, so data is also measured after each end of a writer.
+   */
+  measureData: [
+    { readonly sources: readonly string[]; readonly clusters: readonly string[]; readonly isAwaited: boolean },
+    DiskReport,
+  ]
+  /** Stores the description of a complete copy, so that `listVolumes` shows it. */
+  noteCopy: [{ readonly id: string; readonly note: string }, null]
+}

@@ -1,0 +1,75 @@
+/** Finds namespaces over their quota, writers that filled a disk, and the data of earlier namespaces. Pure. */
+
+import { listOf } from '../../model/host-measures.js'
+import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import type { Task } from '../../model/task.js'
+import { earlierData } from '../disks/earlier.js'
+import { excessOf, holdsOn, remedyOf } from '../disks/holds.js'
+import { type Facts, type Found, joined } from './facts.js'
+
+export function* findDisks({ view }: Facts): Generator<Found> {
+  const holds = [...view.disks()].flatMap(({ node, holds }) =>
+    holds.flatMap(({ service: id, cause }) => {
+      const service = view.service(id)
+      return service === undefined ? [] : { node, cause, service }
+    }),
+  )
+  for (const { node, service } of holds.filter(({ cause }) => cause === 'disk'))
+    yield {
+      id: fillerProblemId(service.id, node),
+      kind: 'volume',
+      severity: 'critical',
+      title: `${qualifiedName(service, service.spec.name)} was filling the disk of ${view.node(node)?.name ?? node}`,
+      detail: 'its task was killed, and the next one there waits for room',
+      remedy: remedyOf('disk', service.spec.name),
+      scope: namespaceOf(service),
+      service: service.id,
+    }
+  for (const { name } of view.namespaces()) {
+    const excess = excessOf(view, name)
+    if (excess === undefined) continue
+    const stopped = holds.flatMap(({ cause, service }) =>
+      cause === 'quota' && service.namespace === name ? service.spec.name : [],
+    )
+    yield {
+      id: quotaProblemId(name),
+      kind: 'volume',
+      severity: 'warning',
+      title: `Namespace ${name} is over its quota volumeBytes`,
+      detail: joined(excess, stopped.length > 0 && `stopped: ${listOf([...new Set(stopped)])}`),
+      remedy: remedyOf('quota', stopped[0] ?? 'SERVICE'),
+      scope: name,
+    }
+  }
+}
+
+/** The problems that explain why a task waits, or was stopped. */
+export function holdProblemIds({ view }: Facts, task: Task): readonly string[] {
+  return holdsOn(view, task).map(({ cause }) =>
+    cause === 'disk' ? fillerProblemId(task.service, task.node ?? '') : quotaProblemId(namespaceOf(task)),
+  )
+}
+
+function fillerProblemId(service: string, node: string): string {
+  return `disk/${node}/${service}`
+}
+
+function quotaProblemId(namespace: string): string {
+  return `volumeBytes/${namespace}`
+}
+
+/** These are problems of the cluster, because the present namespace of that name may be a stranger's. */
+export function* findEarlierData({ view }: Facts): Generator<Found> {
+  for (const [name, all] of earlierData(view))
+    for (const { id, volumes, nodeNames } of all)
+      yield {
+        id: `namespace/${name}/${id}`,
+        kind: 'volume',
+        severity: 'warning',
+        title: `An earlier namespace ${name} has left data on ${listOf(nodeNames)}`,
+        detail: listOf(volumes),
+        remedy: `${view.namespace(name) ? 'remove the present namespace, and ' : ''}give the data back with skein namespace create ${name} --adopt ${id}; or delete it with skein volume rm and skein volume discard`,
+        // The sizes of a namespace that was just removed outlast it by a moment.
+        graceMs: 70_000,
+      }
+}

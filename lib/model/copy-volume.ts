@@ -1,0 +1,20 @@
+/**
+ * How a copy lies in an engine. Labels cannot be added to a volume, so a complete copy gets a second, empty volume whose label
+ * describes it.
+ */
+
+export const copyPrefix = 'skein-copy-'
+export const noteSuffix = '.note'
+export const noteLabel = 'skein.copy'
+
+export function copyVolumeOf(id: string): string {
+  return copyPrefix + id
+}
+
+export function noteVolumeOf(id: string): string {
+  return copyVolumeOf(id) + noteSuffix
+}
+
+export function holdsCopy(volume: string): boolean {
+  return volume.startsWith(copyPrefix)
+}

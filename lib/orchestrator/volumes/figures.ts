@@ -1,0 +1,22 @@
+import { sizesByName } from '../../store/nouns/disk/queries.js'
+import { newestGoodCopyOf } from '../../store/nouns/transfer/queries.js'
+import type { View } from '../../store/view.js'
+import { overdueCopies } from './schedules.js'
+
+interface DataFigures {
+  readonly sizeBytes?: number
+  readonly copiedAt?: Date
+  readonly isCopyOverdue?: boolean
+}
+
+export function figuresOfData(view: View, wallMs: number): (name: string) => DataFigures {
+  const [sizes, overdue] = [sizesByName(view), overdueCopies(view, wallMs)]
+  return (name) => {
+    const [sizeBytes, newest] = [sizes.get(name), newestGoodCopyOf(view, name)]
+    return {
+      ...(sizeBytes !== undefined && { sizeBytes }),
+      ...(newest && { copiedAt: new Date(newest.atMs) }),
+      ...(overdue.has(name) && { isCopyOverdue: true }),
+    }
+  }
+}

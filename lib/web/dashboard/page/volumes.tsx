@@ -1,0 +1,40 @@
+import type { VolumeRow } from '../protocol.js'
+import { Badge, Panel, Time, useFirst } from './parts.js'
+import { useRead } from './use-cluster.js'
+
+/** Each read asks every engine. */
+const volumesEveryMs = 30_000
+
+export function Volumes({ where }: { where: (volume: VolumeRow) => boolean }) {
+  const { answer = [] } = useRead('volumes', 'all', { everyMs: volumesEveryMs })
+  const [shown, more] = useFirst(answer.filter(where), 10)
+  if (shown.length === 0) return null
+  return (
+    <Panel title="Volumes">
+      <table>
+        <thead>
+          <tr>
+            <th>Volume</th>
+            <th>Node</th>
+            <th>Size</th>
+            <th>Newest copy</th>
+          </tr>
+        </thead>
+        <tbody>
+          {shown.map(({ name, nodeName, size, copiedAtMs, isCopyOverdue }) => (
+            <tr key={name}>
+              <td>{name}</td>
+              <td>{nodeName}</td>
+              <td>{size}</td>
+              <td>
+                {copiedAtMs === undefined ? 'none' : <Time atMs={copiedAtMs} />}{' '}
+                {isCopyOverdue && <Badge tone="warn">overdue</Badge>}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {more}
+    </Panel>
+  )
+}
