@@ -168,6 +168,16 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, host: old.test }
             exp_annotations: { summary: "The certificate of old.test has a problem. See `skein certificate ls`." }
+  - interval: 1m
+    input_series:
+      - { series: 'skein_volume_copy_overdue{instance="a", volume="rows"}', values: 1x30 }
+      - { series: 'skein_volume_copy_overdue{instance="a", volume="fresh"}', values: 0x30 }
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: SkeinCopyOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning, volume: rows }
+            exp_annotations: { summary: "The copy of volume rows is overdue. See `skein status`." }
   # The jobs of a paused queue are meant to wait.
   - interval: 1m
     input_series:

@@ -108,6 +108,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Queue {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.queue }} has a job that has waited for ten minutes. See `skein queue ls`."
+      - alert: SkeinCopyOverdue
+        expr: max without (instance) (skein_volume_copy_overdue) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The copy of volume {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.volume }} is overdue. See `skein status`."
       - alert: SkeinCertificateProblem
         expr: max without (instance) (skein_route_certificate_ok) == 0
         for: 15m
