@@ -38,11 +38,18 @@ export class ImageLedger {
   }
 
   /** Runs a pull, build or push of `name`, and marks the names that it added. An image that a user already had gets no mark. */
-  async bring<T>(engine: Engine, name: string, holdMs: number, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+  async bring<T>(
+    engine: Engine,
+    name: string,
+    holdMs: number,
+    signal: AbortSignal,
+    work: () => Promise<T>,
+    refOf: (result: T) => string = () => name,
+  ): Promise<T> {
     await abortable(this.#pruning, signal, 'pull')
     const before = await listImages(engine, signal)
     const result = await work()
-    const image = await inspectImage(engine, name, signal)
+    const image = await inspectImage(engine, refOf(result), signal)
     if (image === undefined) throw new Error('the engine reported success, but does not have the image')
     this.hold(image.Id, holdMs)
     const was = before.find(({ Id }) => Id === image.Id)

@@ -23,6 +23,8 @@ export interface BuildJob extends BuildOrder {
   readonly output: readonly string[]
   /** Receives the id of each stage that the classic builder leaves as an image. */
   staged(id: string): void
+  /** Receives the id of each finished image. The last is the result, whose tag another build may take at any time. */
+  built(id: string): void
 }
 
 /** BuildKit's own limit. */
@@ -107,6 +109,7 @@ async function buildWithKit(job: BuildJob, dockerfile: string, context: readonly
     const trace = new Trace()
     for await (const { id, aux } of eventsOf(engine, '/build', { query, signal }))
       if (id === 'moby.buildkit.trace' && typeof aux === 'string') job.print(trace.linesOf(Buffer.from(aux, 'base64')).join('\n'))
+      else if (id === 'moby.image.id' && typeof aux === 'object' && aux.ID !== undefined) job.built(aux.ID)
   } finally {
     session.close()
   }
@@ -124,7 +127,9 @@ export async function buildClassic(job: BuildJob, facts: DockerfileFacts, archiv
     signal,
   })) {
     job.print(stream ?? (id === undefined ? (status ?? '') : ''))
-    if (typeof aux === 'object' && aux.ID !== undefined) job.staged(aux.ID)
+    if (typeof aux !== 'object' || aux.ID === undefined) continue
+    job.staged(aux.ID)
+    job.built(aux.ID)
   }
 }
 

@@ -16,6 +16,7 @@ import { lendImage, lendTag } from '../tenant-images.js'
 import { type BuildOrder, buildImage } from './builders.js'
 import type { BuildCache } from './cache.js'
 import { ContextFile } from './context-file.js'
+import { inTurnFor, pushAs } from './push-turns.js'
 import { buildForTenant, type TenantWorld, underPublicName } from './tenant-build.js'
 
 export interface BuildWorld extends TenantWorld {
@@ -93,11 +94,15 @@ class Build {
   async #run(world: BuildWorld, given: BuildOrder): Promise<void> {
     const { engine, cluster, ledger } = world
     const [image, { signal }] = [scopedImage(given, given.settings.image), this.#cancelled]
-    const bring = <T>(work: () => Promise<T>) => ledger.bring(engine, image, undeployedMs, signal, work)
+    const bring = (work: () => Promise<string>, refOf: (result: string) => string) =>
+      ledger.bring(engine, image, undeployedMs, signal, work, refOf)
     try {
       const order = await withHelpedLogins(world, given, signal)
-      await bring(() => this.#build(world, order))
-      const { Id = '', RepoTags, RepoDigests } = (await inspectImage(engine, image, signal)) ?? {}
+      const ref = await bring(
+        async () => (await this.#build(world, order)) ?? image,
+        (built) => built,
+      )
+      const { Id = '', RepoTags, RepoDigests } = (await inspectImage(engine, ref, signal)) ?? {}
       const note = noteOf(cluster, order.push ? 'pushed' : 'built', Id, image)
       const pushed = RepoTags?.includes(note) ? RepoDigests : undefined
       const push = () => this.#push(engine, order, pushed ?? [])
@@ -105,7 +110,12 @@ class Build {
         order.namespace !== undefined
           ? await this.#handToTenant(world, order, Id, push)
           : order.push
-            ? { digest: await bring(push) }
+            ? {
+                digest: await bring(
+                  () => pushAs(engine, Id, image, signal, push),
+                  () => Id,
+                ),
+              }
             : {}
       await tagImage(engine, Id, note, signal)
       this.#end = order.store === undefined ? end : { saved: await this.#save(world, order, Id) }
@@ -135,17 +145,21 @@ class Build {
     const [{ image }, { signal }] = [order.settings, this.#cancelled]
     await lendImage(world, order, { id, name: image }, signal)
     if (!order.push) return {}
-    const digest = await underPublicName(world.engine, id, image, push)
+    const digest = await inTurnFor(world.engine, image, signal, () => underPublicName(world.engine, id, image, push))
     await lendImage(world, order, { id, name: `${image}@${digest}` }, signal)
     return { digest }
   }
 
-  async #build(world: BuildWorld, order: BuildOrder): Promise<void> {
+  /** Resolves with the image's id, unless the builder names none. */
+  async #build(world: BuildWorld, order: BuildOrder): Promise<string | undefined> {
     const { signal } = this.#cancelled
     const context = await ContextFile.of(addAbortSignal(signal, this.#context))
     const [print, staged] = [(text: string) => this.#print(text), (id: string) => void this.#stages.push(id)]
-    const job = { ...order, engine: world.engine, context, signal, print, staged, output: this.#lines }
+    const ids: string[] = []
+    const built = (id: string) => void ids.push(id)
+    const job = { ...order, engine: world.engine, context, signal, print, staged, built, output: this.#lines }
     await (order.namespace === undefined ? buildImage(job) : buildForTenant(world, job)).finally(() => context.close())
+    return ids.at(-1)
   }
 
   /** @param pushed The image's references with a digest, if an earlier build gave the same image and pushed it. */

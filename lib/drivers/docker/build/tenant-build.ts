@@ -73,34 +73,24 @@ async function fetchBase({ cluster, ledger }: TenantWorld, job: BuildJob, { imag
     )
 }
 
-/** The names that are being pushed, by engine. */
-const pushes = new WeakMap<Engine, Set<string>>()
-
 /**
  * An engine pushes only an image that has the registry's name. So the image gets that name for the time of the push, and a note
- * that hides the name from this cluster's other look-ups.
+ * that hides the name from this cluster's other look-ups. Call it through `inTurnFor`.
  * @throws {Error} if the name is in use on this engine
  */
 export async function underPublicName<T>(engine: Engine, id: string, image: string, push: () => Promise<T>): Promise<T> {
   const { registry, repository, tag } = parseImage(image)
-  const [note, running] = [pushingNote(image), pushes.get(engine) ?? new Set<string>()]
-  const taken = new Error(`the push failed: the name ${image} is in use on this node; choose another tag`)
-  if (running.has(note)) throw taken
-  pushes.set(engine, running.add(note))
+  const note = pushingNote(image)
   // A cancelled build must still take the name away.
   const signal = new AbortController().signal
+  if ((await inspectImage(engine, image, signal)) !== undefined)
+    throw new Error(`the push failed: the name ${image} is in use on this node; choose another tag`)
+  await tagImage(engine, id, note, signal)
+  await engine.call('POST', `/images/${id}/tag`, { query: { repo: `${registry}/${repository}`, tag } })
   try {
-    if ((await inspectImage(engine, image, signal)) !== undefined) throw taken
-    await tagImage(engine, id, note, signal)
-    await engine.call('POST', `/images/${id}/tag`, { query: { repo: `${registry}/${repository}`, tag } })
-    try {
-      return await push()
-    } finally {
-      const isStillHidden = (await inspectImage(engine, image, signal)) === undefined
-      for (const name of isStillHidden ? [image, note] : [note])
-        await engine.call('DELETE', `/images/${name}`).catch(ignoring(404))
-    }
+    return await push()
   } finally {
-    running.delete(note)
+    const isStillHidden = (await inspectImage(engine, image, signal)) === undefined
+    for (const name of isStillHidden ? [image, note] : [note]) await engine.call('DELETE', `/images/${name}`).catch(ignoring(404))
   }
 }
