@@ -47,6 +47,7 @@ async function serve(session: Session, flags: Flags): Promise<ExitCode> {
   }
   const server = await serveDashboard({
     cluster: cluster.namespace(session.namespace ?? allNamespaces),
+    namespace: session.namespace === allNamespaces ? undefined : session.namespace,
     clock: world.clock,
     ...options,
     connect: (url, o) => world.connect(url, o),

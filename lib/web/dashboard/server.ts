@@ -11,6 +11,7 @@ import type { HttpPorts } from '../../model/http-route.js'
 import { type HttpServer, queryOf, sendJson, serveHttp } from '../http-server.js'
 import { readPage, readScript } from '../read-page.js'
 import { carryOut, readAction } from './actions.js'
+import { confinedTo } from './confine.js'
 import { logRows } from './log-rows.js'
 import { type Access, type Greeting, heartbeatMs } from './protocol.js'
 import { readerOf } from './reads.js'
@@ -34,7 +35,8 @@ const ofWrongKey = ['ERR_SKEIN_BAD_JOIN_STRING', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION */
 export async function serveDashboard(world: DashboardWorld): Promise<DashboardServer> {
   const { html, policy } = await readPage('dashboard')
-  const sessions = new Sessions(world)
+  const { namespace, cluster } = world
+  const sessions = new Sessions(namespace === undefined ? world : { ...world, cluster: confinedTo(namespace, cluster) })
   const isTrusted = addressMatcher(world.trustedProxies ?? [])
   const api = new Api(world, sessions, isTrusted)
   const headers = {

@@ -18,6 +18,8 @@ export interface SessionsWorld {
   readonly isReadOnly?: boolean | undefined
   /** Called when a link was opened, in time or too late. */
   readonly onLinkSpent?: (() => void) | undefined
+  /** Links reach only this namespace, and change no node. */
+  readonly namespace?: string | undefined
 }
 
 export interface Session {
@@ -78,11 +80,12 @@ export class Sessions {
   async identityOf({ access, signedIn }: Session, isPrivate: boolean): Promise<Identity> {
     const mayOperate = access === 'operate'
     const key = signedIn?.key ?? (mayOperate ? await this.#ownKey() : undefined)
+    const isConfined = signedIn === undefined && this.#world.namespace !== undefined
     const linkName = mayOperate ? 'operator' : 'read-only'
     return {
       name: signedIn ? `${labelOfKey(signedIn.key)} · ${signedIn.key.role}` : linkName,
       mayOperate,
-      mayDrain: mayOperate && (key === undefined || key.reach === 'cluster'),
+      mayDrain: mayOperate && !isConfined && (key === undefined || key.reach === 'cluster'),
       mayOpenTerminal: mayOperate && isPrivate,
     }
   }
