@@ -20,8 +20,8 @@ export interface ErrorDetail {
   ERR_SKEIN_AMBIGUOUS: { readonly kind: string; readonly ref: string; readonly candidates: readonly string[] }
   /** The name is taken. */
   ERR_SKEIN_ALREADY_EXISTS: { readonly kind: string; readonly name: string }
-  /** Someone else changed the object since the version you saw. */
-  ERR_SKEIN_VERSION_CONFLICT: { readonly expected: number; readonly current: unknown }
+  /** Someone else changed the object since the version you saw. `overtakenBy` names the caller of a later deploy. */
+  ERR_SKEIN_VERSION_CONFLICT: { readonly expected: number; readonly current: unknown; readonly overtakenBy?: string }
   /** The object cannot be changed or removed in its present state; the message says what to do first. */
   ERR_SKEIN_PRECONDITION: { readonly what: string; readonly holder?: string }
   /** This peer does not lead; `leader` is the node id to ask, if known. */

@@ -10,6 +10,8 @@ export function releasesOver({ call }: Calls) {
   return {
     history: (stack: string, o?: Call) => call('stacks.history', { stack }, o),
     target: (params: Params<'releases.target'>, o: Call) => call('releases.target', params, o, { name: 'stacks.rollback' }),
+    enter: (o: Call) => call('releases.enter', {}, o, { name: 'stacks.deploy' }),
+    leave: (params: Params<'releases.leave'>, o: Call) => call('releases.leave', params, o, { name: 'stacks.deploy' }),
     begin: (params: Params<'releases.begin'>, o: Call) => call('releases.begin', params, o, { name: 'stacks.deploy' }),
     report: (params: Params<'releases.report'>, o: Call) => call('releases.report', params, o),
     forget: (stack: string, o: Call) => call('releases.forget', { stack }, o),

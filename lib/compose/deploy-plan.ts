@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { chosenReplicas } from '../model/handover.js'
 import type { ServiceMode } from '../model/mode.js'
 import { resolveDependency } from '../model/order.js'
 import { resolveServiceSpec } from '../model/resolve-service.js'
@@ -79,8 +80,8 @@ function meaningOf(spec: ServiceSpec): readonly unknown[] {
 
 /** The desired spec, with the current replica count and suspension if the file gives none, and the current order of unordered lists. */
 function keepingUnsaid(current: ServiceSpec, desired: ServiceSpec): ServiceSpec {
-  const isReplicated = current.mode?.replicas !== undefined && desired.autoscale === undefined
-  const { task, placement, mode = isReplicated ? current.mode : undefined } = desired
+  const replicas = desired.autoscale === undefined ? chosenReplicas(current) : undefined
+  const { task, placement, mode = replicas === undefined ? undefined : { replicas } } = desired
   const networks = inOrderOf(current.task.networks, task.networks)
   const secrets = inOrderOf(current.task.secrets, task.secrets)
   const configs = inOrderOf(current.task.configs, task.configs)

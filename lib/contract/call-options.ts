@@ -2,10 +2,15 @@
 import { nanoid } from 'nanoid'
 import type { Clock } from '../base/clock.js'
 import { invalidOption, refuseUnknown } from '../model/options.js'
+import type { DeployFence } from '../model/release.js'
 import type { Call, CallHead } from './call.js'
 import { deadlineMsMax, requestIdCharsMax } from './call.js'
 
 export { invalidOption, refuseUnknown }
+
+/** A symbol keeps the fence out of the public options. */
+const fenceKey = Symbol('fence')
+type FencedCall = Call & { readonly [fenceKey]?: DeployFence }
 
 const defaultDeadlineMs = 10_000
 /** Every call accepts these options even if it does not use them, because programs share one object between calls. */
@@ -16,7 +21,7 @@ export const sharedOptions = ['signal', 'deadlineMs', 'requestId'] as const sati
  * @param own the options this call accepts besides the shared options
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
-export function headOf(call: string, o: Call | undefined, own: readonly string[] = []): CallHead {
+export function headOf(call: string, o: FencedCall | undefined, own: readonly string[] = []): CallHead {
   if (o === undefined || o === null) return { requestId: nanoid(), deadlineMs: defaultDeadlineMs }
   refuseUnknown(call, o, [...sharedOptions, ...own])
   const deadlineMs = o.deadlineMs ?? defaultDeadlineMs
@@ -29,7 +34,12 @@ export function headOf(call: string, o: Call | undefined, own: readonly string[]
     const words = `requestId: expected 1 to ${requestIdCharsMax} characters, got ${requestId.length}`
     throw invalidOption('requestId', words, requestId)
   }
-  return { requestId, deadlineMs, ...signalOf(o) }
+  return { requestId, deadlineMs, ...signalOf(o), ...(o[fenceKey] && { deploy: o[fenceKey] }) }
+}
+
+/** Makes a call a write of the deploy. */
+export function withFence(o: Call, fence: DeployFence | undefined): FencedCall {
+  return fence === undefined ? o : { ...o, [fenceKey]: fence }
 }
 
 export function signalOf(o: Call | undefined): Pick<CallHead, 'signal'> {
@@ -37,8 +47,8 @@ export function signalOf(o: Call | undefined): Pick<CallHead, 'signal'> {
 }
 
 /** Options for one step of a compound call. Each step needs its own request id. */
-export function withoutRequestId(o: Call | undefined): Call {
-  return { ...signalOf(o), ...(o?.deadlineMs !== undefined && { deadlineMs: o.deadlineMs }) }
+export function withoutRequestId(o: FencedCall | undefined): Call {
+  return withFence({ ...signalOf(o), ...(o?.deadlineMs !== undefined && { deadlineMs: o.deadlineMs }) }, o?.[fenceKey])
 }
 
 /** Returns a function that gives the rest of a call's deadline. */

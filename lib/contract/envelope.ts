@@ -8,6 +8,7 @@ import { certifiedRoles, type Identity } from '../security/index.js'
 import { type CallHead, deadlineMsMax, requestIdCharsMax, type StreamHead } from './call.js'
 import { traitsOf, type Verb } from './control.js'
 import type { Principal } from './principal.js'
+import { count, shortText } from './schemas.js'
 
 /** A manager that passes a call on vouches for its caller in these fields. From any other sender they are ignored. */
 const vouched = {
@@ -27,6 +28,7 @@ export const callEnvelopeSchema = v.object({
   /** If true, the receiver must execute or refuse the call. A call is forwarded at most once. */
   forwarded: v.boolean(),
   namespace,
+  deploy: v.optional(v.object({ stack: shortText, place: count, release: v.optional(shortText) })),
   ...vouched,
 })
 
@@ -37,7 +39,11 @@ export type ControlEnvelope = v.InferOutput<typeof callEnvelopeSchema>
 type Hop = 'direct' | 'forwarded'
 
 /** Earlier releases ignore the fields that end in `?`. See `wire/known-fields`. */
-export function callEnvelope(params: unknown, { requestId, deadlineMs, by, principal, namespace }: CallHead, hop: Hop): object {
+export function callEnvelope(
+  params: unknown,
+  { requestId, deadlineMs, by, principal, namespace, deploy }: CallHead,
+  hop: Hop,
+): object {
   const node = principal?.node ?? by
   return {
     params,
@@ -45,6 +51,7 @@ export function callEnvelope(params: unknown, { requestId, deadlineMs, by, princ
     deadlineMs,
     forwarded: hop === 'forwarded',
     ...(node !== undefined && { by: node }),
+    ...(deploy && { deploy }),
     ...marked(principal),
     ...where(namespace),
   }

@@ -88,11 +88,32 @@ export const releaseVerbs = {
     keyRole: 'deployer',
     level: 5,
   }),
+  /** Gives a deploy its place in line. */
+  'releases.enter': verb({
+    params: v.strictObject({}),
+    audit: 'refusals',
+    result: returns<number>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 6,
+  }),
+  /** Ends a deploy. Refused if another has written after `since`. With `isUnchanged`, overtakes the deploys that began earlier. */
+  'releases.leave': verb({
+    params: v.strictObject({ stack, place: count, since: count, isUnchanged: v.boolean() }),
+    audit: 'refusals',
+    result: returns<null>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 6,
+  }),
   /** Waits while another deploy of the stack writes. Refused if one has written after `since`. Null below level 5. */
   'releases.begin': verb({
     params: v.strictObject({
       stack,
       since: count,
+      place: v.optional(count),
       scaled: v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax)),
       rollbackTo: v.optional(count),
       /** For the quotas of a namespace: the specs that the deploy will write, and the services that it will prune. */
@@ -109,12 +130,14 @@ export const releaseVerbs = {
     params: v.strictObject({
       stack,
       id: shortText,
+      place: v.optional(count),
       stage: v.picklist(releaseStages),
       outcome: v.optional(v.picklist(['succeeded', 'failed', 'interrupted', 'superseded'])),
       reason: v.optional(v.pipe(v.string(), v.maxLength(512))),
     }),
     audit: 'refusals',
-    result: returns<null>(),
+    /** With `place`, the release's number. It changes when the release resumes after another that wrote nothing. */
+    result: returns<number | null>(),
     effect: 'write',
     access: 'operators',
     keyRole: 'deployer',

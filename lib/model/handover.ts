@@ -69,6 +69,23 @@ export function yielding(spec: ServiceSpec, others: readonly Claims[]): ServiceS
   }
 }
 
+/** Marks a service that a deploy has stopped for its successor. The value is its scale before that. */
+export const setAsideLabel = 'skein.set-aside'
+
+/** Scales the service to zero. The label tells a later deploy that no operator chose that scale. */
+export function setAside({ autoscale: _, ...spec }: ServiceSpec): ServiceSpec {
+  return { ...spec, mode: { replicas: 0 }, labels: { ...spec.labels, [setAsideLabel]: String(chosenReplicas(spec) ?? 1) } }
+}
+
+export function isSetAside({ labels, mode }: ServiceSpec): boolean {
+  return mode?.replicas === 0 && labels?.[setAsideLabel] !== undefined
+}
+
+/** The scale that a deploy keeps if its files state none. */
+export function chosenReplicas(spec: ServiceSpec): number | undefined {
+  return isSetAside(spec) ? Number.parseInt(spec.labels?.[setAsideLabel] ?? '', 10) || 0 : spec.mode?.replicas
+}
+
 /** Lists, by their places in `ports`, the ports to which routes will lead once the service has taken them over. */
 const awaitedRoutesLabel = 'skein.awaited-routes'
 

@@ -89,3 +89,26 @@ export function lastSuccess(releases: readonly Release[]): Release | undefined {
 export function isClaimed({ stage, stageAtMs }: Release, nowMs: number): boolean {
   return stage === 'writing' && nowMs < stageAtMs + claimMs
 }
+
+export const fencesLevel = 6
+
+/** What each write of a deploy carries. */
+export interface DeployFence {
+  readonly stack: string
+  /** The deploy's place in line: the log index at which it began. */
+  readonly place: number
+  /** The id of the deploy's release. A write without it changes no spec, and overtakes nobody. */
+  readonly release?: string | undefined
+}
+
+/** The replicated record of the latest deploy of a stack that has written, or has succeeded unchanged. Earlier deploys are overtaken. */
+export interface StackFence extends InNamespace {
+  readonly stack: string
+  readonly place: number
+  readonly by: string
+  /** The number of the newest release at that time. 0 after a removal of the stack. */
+  readonly release: number
+  /** The place of the last deploy that wrote, and the version of that write. Both are 0 before the first write. */
+  readonly writer: number
+  readonly version: number
+}

@@ -220,7 +220,7 @@ function plainCalls(state: FakeState): PlainCalls {
       update: needsPeers,
       remove: needsPeers,
     },
-    releases: { history: tooOld, target: tooOld, begin: tooOld, report: tooOld, forget: tooOld },
+    releases: { history: tooOld, target: tooOld, enter: tooOld, leave: tooOld, begin: tooOld, report: tooOld, forget: tooOld },
     // The fake has no registry, so every tag stays as it is.
     ...imagesOver(
       callsOver(

@@ -2,6 +2,7 @@
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Stack } from '../../compose/loaded-stack.js'
+import type { Call } from '../../contract/call.js'
 import { invalidOption } from '../../contract/call-options.js'
 import type { RollbackTarget } from '../../contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../contract/stacks.js'
@@ -17,6 +18,7 @@ import { DeployRecord } from './deploy-record.js'
 import { withImagesBuilt } from './images.js'
 import { OpenRelease } from './open-release.js'
 import { removeOutdated } from './payloads.js'
+import { isOutdated, takePlace } from './place.js'
 import { diffOf, versionOf } from './plan.js'
 import { type PreparedDeploy, prepareDeploy } from './prepare.js'
 import { ServiceWriter } from './service-writer.js'
@@ -33,10 +35,13 @@ export async function deployStack(
 ): Promise<DeployResult> {
   const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, ['prune', 'build', 'wait', 'ifVersion', 'confirm'])
   const options = checkDeployOptions(flow, o)
-  return await deployLoaded(flow, await loadSource(flow, source), options)
+  const place = takePlace(flow)
+  // A mistake in the files is reported first, and without a wait for the cluster.
+  place.catch(() => undefined)
+  return await deployLoaded(flow, await loadSource(flow, source), { ...options, place: await place })
 }
 
-type CheckedOptions = ReturnType<typeof checkDeployOptions>
+type CheckedOptions = ReturnType<typeof checkDeployOptions> & { readonly place: number | undefined }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
@@ -56,7 +61,7 @@ export async function deployLoaded(
   o: CheckedOptions,
   target?: RollbackTarget,
 ): Promise<DeployResult> {
-  const { wait, ifVersion, confirm } = o
+  const { ifVersion, confirm } = o
   const first = await prepareDeploy(flow, given, o)
   refuseChangedStack(first, ifVersion)
   if (
@@ -71,40 +76,66 @@ export async function deployLoaded(
   // Builds can take minutes, so the cluster is read again afterwards.
   let prepared = built === given ? first : await prepareDeploy(flow, built, o)
   refuseChangedStack(prepared, ifVersion)
-  let release: OpenRelease | undefined
-  for (let attempt = 1; release === undefined; attempt++) {
-    flow.throwIfOver()
-    await sendFiles(flow, prepared.files)
-    await reserveData(flow, prepared.stack.services)
-    try {
-      release = await beginRelease(flow, prepared, target)
-    } catch (error) {
-      if (!isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') || attempt === beginAttemptsMax) throw error
-      // What was confirmed, and the choice of a rollback's target, hold only for the state that was read.
-      const expected = confirm === undefined && target === undefined ? ifVersion : versionOf(prepared)
-      prepared = await prepareDeploy(flow, built, o)
-      refuseChangedStack(prepared, expected)
-    }
+  for (let attempt = 1; ; attempt++) {
+    const outcome = await attemptDeploy(flow, prepared, o, target)
+    if ('result' in outcome) return outcome.result
+    if (attempt === beginAttemptsMax) throw outcome.conflict
+    // What was confirmed, and the choice of a rollback's target, hold only for the state that was read.
+    const expected = confirm === undefined && target === undefined ? ifVersion : versionOf(prepared)
+    prepared = await prepareDeploy(flow, built, o)
+    refuseChangedStack(prepared, expected)
+  }
+}
+
+/** Resolves with a conflict if another deploy has written first, without overtaking this deploy. Nothing was changed then. */
+async function attemptDeploy(
+  flow: Workflow<StackEvent>,
+  prepared: PreparedDeploy,
+  o: CheckedOptions,
+  target: RollbackTarget | undefined,
+): Promise<{ readonly result: DeployResult } | { readonly conflict: unknown }> {
+  flow.throwIfOver()
+  await sendFiles(flow, prepared.files)
+  let release: OpenRelease
+  try {
+    release = await beginRelease(flow, prepared, o.place, target)
+  } catch (conflict) {
+    if (isOutdated(conflict)) return { conflict }
+    throw conflict
   }
   const record = new DeployRecord(flow, prepared.stack, release, target?.number)
   try {
-    await carryOut(flow, prepared, record, { wait })
-  } catch (error) {
-    await release.fail(error)
+    await carryOut(flow, prepared, record, o)
+    return { result: record.result() }
+  } catch (cause) {
+    // Another deploy's write shows in many ways, such as a service that is gone.
+    const conflict = isSkeinError(cause, 'ERR_SKEIN_ABORTED') ? undefined : await release.conflict()
+    const error = conflict ?? cause
+    await release.fail(isOutdated(conflict) ? conflict : cause)
+    if (isOutdated(conflict)) {
+      flow.note('rollout', `an earlier deploy has changed ${prepared.stack.name} meanwhile, so the files are compared again`)
+      return { conflict }
+    }
     flow.emit({ type: 'failed', error, result: record.result() })
     throw error
   }
-  return record.result()
 }
 
 /** A rollback to an earlier release is recorded even if nothing differs, so that the history says which release runs. */
-async function beginRelease(flow: Workflow, prepared: PreparedDeploy, target: RollbackTarget | undefined): Promise<OpenRelease> {
-  if (!diffOf(prepared).hasChanges && target?.isNewest !== false) return new OpenRelease(flow)
+async function beginRelease(
+  flow: Workflow,
+  prepared: PreparedDeploy,
+  place: number | undefined,
+  target: RollbackTarget | undefined,
+): Promise<OpenRelease> {
   const { stack, since } = prepared
+  const attempt = { stack: stack.name, since, ...(place !== undefined && { place }) }
+  const unopened = new OpenRelease(flow, attempt)
+  await reserveData(flow, stack.services, unopened.aside)
+  if (!diffOf(prepared).hasChanges && target?.isNewest !== false) return unopened
   const scaled = target?.scaled ?? stack.services.filter(({ mode }) => mode?.replicas !== undefined).map(({ name }) => name)
   return await OpenRelease.begin(flow, {
-    stack: stack.name,
-    since,
+    ...attempt,
     scaled,
     ...(prepared.namespace !== undefined && serviceChangesOf(prepared)),
     ...(target && { rollbackTo: target.number }),
@@ -120,11 +151,11 @@ function refuseChangedStack(prepared: PreparedDeploy, expected: number | undefin
 }
 
 /** Runs before the first write, so that a volume that is on several nodes stops the whole deploy. */
-async function reserveData(flow: Workflow, specs: readonly ServiceSpec[]): Promise<void> {
+async function reserveData(flow: Workflow, specs: readonly ServiceSpec[], call: Call): Promise<void> {
   const mounting = specs.filter(({ task }) => task.mounts?.some(({ type }) => type !== 'tmpfs'))
   if (mounting.length === 0) return
   try {
-    await flow.cluster.volumes.reserve(mounting, flow.call)
+    await flow.cluster.volumes.reserve(mounting, call)
   } catch (error) {
     // Managers of release 0.4.0 bind each volume with its first task.
     if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
@@ -146,10 +177,15 @@ async function carryOut(
     await warnOfKeptFiles(flow, record.outcomes.services).catch(() => undefined)
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
   }
-  await record.release.finish(record.result().converged)
+  const { release } = record
+  const { hasChanges } = diffOf(prepared)
+  if (!hasChanges) await release.succeedUnchanged()
+  await release.finish(record.result().converged)
+  const conflict = hasChanges && o.wait ? await release.conflict() : undefined
+  if (conflict !== undefined) throw conflict
   const { services } = record.outcomes
   for (const kind of kinds)
-    for (const name of await removeOutdated(flow, kind, prepared.stack.name, prepared[`${kind}s`], services))
+    for (const name of await removeOutdated(flow, kind, prepared.stack.name, prepared[`${kind}s`], services, release.aside))
       record.add(kind, 'remove', name)
   for (const service of services) record.addresses.set(service.name, await addressesOf(flow, service))
 }
@@ -157,17 +193,16 @@ async function carryOut(
 async function writeDefinitions(flow: Workflow, prepared: PreparedDeploy, record: DeployRecord): Promise<void> {
   const { cluster } = flow
   for (const network of prepared.networks) {
-    await cluster.networks.create(network, flow.call)
+    await cluster.networks.create(network, await record.release.claim())
     record.add('network', 'create', network.name)
   }
   for (const kind of kinds) {
     for (const payload of prepared[`${kind}s`].create) {
-      await record.release.claim()
-      await cluster[`${kind}s`].create(payload, flow.call)
+      await cluster[`${kind}s`].create(payload, await record.release.claim())
       record.add(kind, 'create', payload.name)
     }
     for (const { current, labels } of prepared[`${kind}s`].relabel) {
-      await cluster[`${kind}s`].update(current.id, { labels }, flow.call)
+      await cluster[`${kind}s`].update(current.id, { labels }, await record.release.claim())
       record.add(kind, 'update', current.name)
     }
   }

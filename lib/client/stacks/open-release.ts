@@ -1,6 +1,8 @@
 /** The release that a deploy is making. While the deploy writes, other deploys of the stack wait. */
 
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import type { Call } from '../../contract/call.js'
+import { withFence } from '../../contract/call-options.js'
 import type { Params } from '../../contract/control.js'
 import { clipped } from '../../model/event.js'
 import { claimMs, type ReleaseStage } from '../../model/release.js'
@@ -11,10 +13,14 @@ import type { Workflow } from '../workflow.js'
 /** The last report has its own deadline, because that of the deploy may be used up. An aborted caller waits for it. */
 const lastReportWithinMs = 800
 
+/** A deploy of a stack, which has read the store at the version `since`. */
+type Attempt = Pick<Params<'releases.begin'>, 'stack' | 'since' | 'place'>
+
 export class OpenRelease {
-  /** Undefined where the cluster keeps no releases, and for a deploy that changes nothing. All methods then do nothing. */
-  readonly number: number | undefined
+  /** Undefined where the cluster keeps no releases, and for a deploy that changes nothing. */
+  number: number | undefined
   readonly #flow: Workflow
+  readonly #attempt: Attempt
   readonly #ref: { readonly stack: string; readonly id: string } | undefined
   #stage: ReleaseStage = 'writing'
   #claimedAtMs: number
@@ -23,23 +29,58 @@ export class OpenRelease {
   /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy of the stack has written since it was read */
   static async begin(flow: Workflow, params: Params<'releases.begin'>): Promise<OpenRelease> {
     const begun = await flow.cluster.releases.begin(params, flow.call).catch(withoutHistory)
-    return new OpenRelease(flow, begun ? { stack: params.stack, ...begun } : undefined)
+    return new OpenRelease(flow, params, begun ?? undefined)
   }
 
-  constructor(flow: Workflow, begun?: { readonly stack: string; readonly id: string; readonly number: number }) {
+  constructor(flow: Workflow, attempt: Attempt, begun?: { readonly id: string; readonly number: number }) {
     this.number = begun?.number
     this.#flow = flow
-    this.#ref = begun && { stack: begun.stack, id: begun.id }
+    this.#attempt = attempt
+    this.#ref = begun && { stack: attempt.stack, id: begun.id }
     this.#claimedAtMs = flow.clock.now()
   }
 
-  /** Call before each write. @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a later deploy or a removal has taken over */
-  async claim(): Promise<void> {
-    const { cluster, clock, call } = this.#flow
-    if (this.#ref === undefined || (this.#stage === 'writing' && clock.now() < this.#claimedAtMs + claimMs / 3)) return
-    this.#claimedAtMs = clock.now()
-    await cluster.releases.report({ ...this.#ref, stage: 'writing' }, call)
-    this.#stage = 'writing'
+  /** The options for a write. @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a later deploy or a removal has taken over */
+  async claim(call = this.#flow.call): Promise<Call> {
+    const [{ cluster, clock }, { place }] = [this.#flow, this.#attempt]
+    if (this.#ref !== undefined && (this.#stage !== 'writing' || clock.now() >= this.#claimedAtMs + claimMs / 3)) {
+      const askedAtMs = clock.now()
+      const report = { ...this.#ref, stage: 'writing', ...(place !== undefined && { place }) } as const
+      // The wait must outlast the claim of a deploy that has died.
+      this.number = (await cluster.releases.report(report, { deadlineMs: 3 * claimMs, ...call })) ?? this.number
+      this.#claimedAtMs = askedAtMs
+      this.#stage = 'writing'
+    }
+    return this.fenced(call)
+  }
+
+  /** The options for a write that keeps no other deploy waiting. */
+  fenced(call: Call): Call {
+    const { stack, place } = this.#attempt
+    return withFence(call, place === undefined ? undefined : { stack, place, ...(this.#ref && { release: this.#ref.id }) })
+  }
+
+  /** The options for a write that changes no spec. It is refused once the deploy is overtaken, but overtakes nobody. */
+  get aside(): Call {
+    const { stack, place } = this.#attempt
+    return withFence(this.#flow.call, place === undefined ? undefined : { stack, place })
+  }
+
+  /** Overtakes the earlier deploys. @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy has written meanwhile */
+  async succeedUnchanged(): Promise<void> {
+    await this.#leave({ isUnchanged: true })
+  }
+
+  /** The error that names another deploy which has written meanwhile. Never rejects. */
+  async conflict(): Promise<unknown> {
+    return await this.#leave({ isUnchanged: false }).catch((error: unknown) =>
+      isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') ? error : undefined,
+    )
+  }
+
+  async #leave(o: { readonly isUnchanged: boolean }): Promise<void> {
+    const { stack, since, place } = this.#attempt
+    if (place !== undefined) await this.#flow.cluster.releases.leave({ stack, since, place, ...o }, this.#lastCall)
   }
 
   /** Call before a long wait. Lets other deploys in, so that a fix need not wait for a rollout that hangs. */
@@ -72,10 +113,11 @@ export class OpenRelease {
   async #end(report: Omit<Params<'releases.report'>, 'stack' | 'id'>): Promise<void> {
     if (this.#ref === undefined || this.#hasEnded) return
     this.#hasEnded = true
-    const { cluster, call, remainingMs = lastReportWithinMs } = this.#flow
-    const hasTime = remainingMs >= lastReportWithinMs && !call.signal?.aborted
-    await cluster.releases
-      .report({ ...this.#ref, ...report }, hasTime ? call : { deadlineMs: lastReportWithinMs })
-      .catch(() => undefined)
+    await this.#flow.cluster.releases.report({ ...this.#ref, ...report }, this.#lastCall).catch(() => undefined)
+  }
+
+  get #lastCall(): Call {
+    const { call, remainingMs = lastReportWithinMs } = this.#flow
+    return remainingMs >= lastReportWithinMs && !call.signal?.aborted ? call : { deadlineMs: lastReportWithinMs }
   }
 }

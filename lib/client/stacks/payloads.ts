@@ -4,11 +4,13 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { type ConfigPlan, configPlan } from '../../compose/config-plan.js'
 import { asGeneration, generationsOf, namesUsed, nextName } from '../../compose/generations.js'
 import type { Stack, StackConfig } from '../../compose/loaded-stack.js'
+import type { Call } from '../../contract/call.js'
 import type { Secret } from '../../contract/payloads.js'
 import type { Service } from '../../contract/service-state.js'
 import type { PayloadKind } from '../../model/payload.js'
 import { withoutHistory } from '../releases.js'
 import type { Workflow } from '../workflow.js'
+import { isOvertaken } from './place.js'
 
 type Stored = Pick<Secret, 'id' | 'name' | 'labels'>
 
@@ -65,6 +67,7 @@ export async function removeOutdated(
   stack: string,
   { outdated }: PayloadPlan,
   services: readonly Service[],
+  write: Call,
 ): Promise<readonly string[]> {
   if (outdated.length === 0) return []
   const { cluster } = flow
@@ -81,9 +84,10 @@ export async function removeOutdated(
   const removed: string[] = []
   for (const { id, name } of outdated.filter((each) => !needed.has(each.name))) {
     try {
-      await cluster[`${kind}s`].remove(id, flow.call)
+      await cluster[`${kind}s`].remove(id, write)
       removed.push(name)
     } catch (error) {
+      if (isOvertaken(error)) break
       // A service of another stack uses it, or another deploy was faster.
       if (!isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && !isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
     }

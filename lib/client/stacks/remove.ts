@@ -1,5 +1,6 @@
 /** `stacks.remove`, and the removal of services in the order of their dependencies. */
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import type { Call } from '../../contract/call.js'
 import type { StackChange } from '../../contract/releases.js'
 import type { Service } from '../../contract/service-state.js'
 import type { RemovedStack, RemoveStackOptions, StackDetails, StackEvent } from '../../contract/stacks.js'
@@ -79,7 +80,7 @@ async function remainsOf(
 export async function removeInOrder(
   flow: Workflow,
   services: readonly Service[],
-  { wait }: { readonly wait: boolean },
+  { wait, claim }: { readonly wait: boolean; readonly claim?: () => Promise<Call> },
   onRemoved: (name: string) => void,
 ): Promise<readonly GoalOutcome[]> {
   const ended: GoalOutcome[] = []
@@ -90,7 +91,7 @@ export async function removeInOrder(
     const wave = free.length > 0 ? free : left
     left = left.filter((service) => !wave.includes(service))
     for (const { id, name } of wave) {
-      await flow.cluster.services.remove(id, flow.call)
+      await flow.cluster.services.remove(id, claim ? await claim() : flow.call)
       onRemoved(name)
     }
     if (!wait && left.length === 0) break

@@ -6,11 +6,13 @@ import { invalidOption } from '../../contract/call-options.js'
 import type { RollbackTarget } from '../../contract/releases.js'
 import type { DeployResult, RollbackPlanOptions, StackEvent, StackPlan, StackRollbackOptions } from '../../contract/stacks.js'
 import { dataSwitchWarnings } from '../../model/data-switch.js'
+import { chosenReplicas } from '../../model/handover.js'
 import { guardWarnings } from '../../model/route-guards.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { stackLabel } from '../../model/stack-label.js'
 import { Workflow, type WorkflowWorld } from '../workflow.js'
 import { checkDeployOptions, deployLoaded } from './deploy.js'
+import { takePlace } from './place.js'
 import { planLoaded } from './plan.js'
 
 const wholly = { prune: true, build: false }
@@ -22,9 +24,10 @@ export async function rollBackStack(
 ): Promise<DeployResult> {
   const flow = new Workflow<StackEvent>(world, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm'])
   const options = checkDeployOptions(flow, o)
+  const place = await takePlace(flow)
   const { stack, target } = await restoredStack(flow, name, o?.to)
   flow.note('rollout', `${name} returns to release ${target.number}`)
-  return await deployLoaded(flow, stack, { ...options, ...wholly }, target)
+  return await deployLoaded(flow, stack, { ...options, ...wholly, place }, target)
 }
 
 export async function planRollback(world: WorkflowWorld, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {
@@ -72,5 +75,5 @@ function keepingOperatorsChoices(spec: ServiceSpec, present: ServiceSpec | undef
     return { ...spec, mode: { ...mode, schedule: { ...schedule, ...(suspended && { suspended }) } } }
   }
   if (mode.replicas === undefined || present.mode?.replicas === undefined) return spec
-  return { ...spec, mode: isScaled ? mode : present.mode }
+  return { ...spec, mode: isScaled ? mode : { replicas: chosenReplicas(present) ?? mode.replicas } }
 }

@@ -4,11 +4,12 @@
  */
 
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import type { Call } from '../../contract/call.js'
 import type { Service } from '../../contract/service-state.js'
 import type { StackEvent } from '../../contract/stacks.js'
 import type { GoalOutcome } from '../../contract/waiting.js'
 import { isContainer } from '../../model/driver-abilities.js'
-import { awaiting, type Claims, claimsOf, contest, excludes, yielding } from '../../model/handover.js'
+import { awaiting, type Claims, claimsOf, contest, excludes, isSetAside, setAside, yielding } from '../../model/handover.js'
 import { resolveDependency } from '../../model/order.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { goalAfter, type ServiceGoal } from '../follow/goals.js'
@@ -16,6 +17,7 @@ import { reachAll, timeoutCodes } from '../waiting/goals.js'
 import type { ServiceOutcomes } from '../waiting/service-outcomes.js'
 import type { Workflow } from '../workflow.js'
 import type { DeployRecord } from './deploy-record.js'
+import { isOutdated, isOvertaken } from './place.js'
 import type { PreparedDeploy } from './prepare.js'
 import { removeInOrder, waitUntilEnded } from './remove.js'
 
@@ -130,7 +132,7 @@ export class ServiceWriter {
     for (const name of names) {
       const [spec, current] = [this.#changes.get(name), this.#current.get(name)]
       if (spec === undefined) {
-        if (current !== undefined && needsRetry(current, this.#plan)) await this.#put(current.spec)
+        if (current !== undefined && needsRetry(current, this.#plan)) await this.#retry(current)
         continue
       }
       const isWhole = !held.some((claims) => contest(claims, this.#claimsOf(spec)))
@@ -159,13 +161,20 @@ export class ServiceWriter {
     for (const { name, spec } of givers) await this.#put(yielding(spec, this.#wantedBesides(name)))
   }
 
+  /** A later deploy with the same spec retries the service itself. */
+  async #retry({ spec }: Service): Promise<void> {
+    await this.#put(spec).catch((error: unknown) => {
+      if (!isOvertaken(error) || this.#record.release.number !== undefined) throw error
+    })
+  }
+
   async #put(spec: ServiceSpec, takeFrom?: readonly string[]): Promise<Service> {
-    await this.#record.release.claim()
+    const call = await this.#record.release.claim()
     const { services } = this.#flow.cluster
-    const [current, { call }] = [this.#current.get(spec.name), this.#flow]
+    const current = this.#current.get(spec.name)
     let written = await (current
       ? services.replace(current.id, spec, current.version, { ...call, ...(takeFrom && { takeFrom }) })
-      : this.#create(spec))
+      : this.#create(spec, call))
     // A rollback restores what has run before, and must not wait for a promotion.
     const isCanary = written.specVersion !== current?.specVersion && written.rollout?.canary?.state === 'starting'
     if (isCanary && this.#record.rollbackTo !== undefined) written = await services.promoteRollout(written.id, call)
@@ -173,9 +182,9 @@ export class ServiceWriter {
     return written
   }
 
-  async #create(spec: ServiceSpec): Promise<Service> {
+  async #create(spec: ServiceSpec, call: Call): Promise<Service> {
     this.#created.add(spec.name)
-    return await this.#flow.cluster.services.create(spec, this.#flow.call).catch((error: unknown) => {
+    return await this.#flow.cluster.services.create(spec, call).catch((error: unknown) => {
       if (!isOneOf(error, [...timeoutCodes, 'ERR_SKEIN_ABORTED'])) this.#created.delete(spec.name)
       throw error
     })
@@ -183,8 +192,8 @@ export class ServiceWriter {
 
   async #remove(services: readonly Service[], o: { readonly wait: boolean }): Promise<readonly GoalOutcome[]> {
     const left = services.filter(({ name }) => this.#current.has(name))
-    if (left.length > 0) await this.#record.release.claim()
-    return await removeInOrder(this.#flow, left, o, (name) => this.#record.add('service', 'remove', name))
+    const claim = () => this.#record.release.claim()
+    return await removeInOrder(this.#flow, left, { ...o, claim }, (name) => this.#record.add('service', 'remove', name))
   }
 
   /** A pruned service whose successor needs its node's port or its volume is scaled to zero first. It keeps its history. */
@@ -201,8 +210,7 @@ export class ServiceWriter {
         this.#current.delete(name)
         continue
       }
-      const { autoscale: _autoscale, ...fixed } = spec
-      await this.#put({ ...yielding(fixed, this.#wantedBesides(name)), mode: { replicas: 0 } })
+      await this.#put(setAside(yielding(spec, this.#wantedBesides(name))))
       const goal = { type: 'converged', service: id } as const
       await reachAll(this.#flow, [{ name, goal }])
     }
@@ -214,7 +222,7 @@ export class ServiceWriter {
     const held = claimsOf(spec, ports)
     return [...this.#changes].flatMap(([name, next]) => {
       const before = this.#plan.update.find(({ current }) => current.name === name)?.current.spec
-      const isNew = before === undefined || !excludes(held, claimsOf(before))
+      const isNew = before === undefined || isSetAside(before) || !excludes(held, claimsOf(before))
       return next.mode?.job === undefined && isNew && excludes(held, this.#claimsOf(next)) ? [name] : []
     })
   }
@@ -236,7 +244,6 @@ export class ServiceWriter {
 
   async #restore(service: Service): Promise<string> {
     const { services } = this.#flow.cluster
-    const call = { deadlineMs: restoreWithinMs }
     const successors = this.#successorsOf(service)
     // The deploy may end before the wait begins. The successor has no outcome then, and has proven nothing.
     const hasSucceeded = (name: string): boolean => {
@@ -251,24 +258,29 @@ export class ServiceWriter {
     if (holder !== undefined)
       return `stays stopped, because ${holder} still has its port or its volume; to go back, deploy the earlier files`
     for (const name of successors.filter((each) => this.#created.has(each))) {
-      await services.remove(name, { wait: true }).catch((error: unknown) => {
+      await this.#undo({}, (call) => services.remove(name, { ...call, wait: true })).catch((error: unknown) => {
         if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
       })
       this.#record.takeBack('create', name)
       this.#flow.note('handover', `${name} is removed again`)
     }
-    const start = () =>
+    await this.#undo({ deadlineMs: restoreWithinMs }, (call) =>
       this.#current.has(service.name)
         ? services.update(service.id, () => service.spec, call)
-        : services.create(service.spec, call)
-    await start().catch(async (error: unknown) => {
-      if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
-      // Other new services hold its room. Only a deploy that writes may overlap with them.
-      await this.#record.release.claim()
-      await start()
-    })
+        : services.create(service.spec, call),
+    )
     this.#record.takeBack('remove', service.name)
     return 'starts again'
+  }
+
+  /** Claims the release only if it must, because the history would then show the undone state in place of the attempt. */
+  async #undo(call: Call, write: (call: Call) => Promise<unknown>): Promise<void> {
+    const { release } = this.#record
+    await write(release.fenced(call)).catch(async (error: unknown) => {
+      // Other new services hold the quota, or another deploy has opened a release without writing.
+      if (!isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA') && !isOutdated(error)) throw error
+      await write({ ...(await release.claim({})), ...call })
+    })
   }
 }
 

@@ -8,19 +8,21 @@ import type { releaseVerbs, StackRelease } from '../../contract/releases.js'
 import { clipped } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
 import { inNamespace } from '../../model/namespace.js'
-import { isClaimed, lastSuccess, type Release, releasesLevel } from '../../model/release.js'
+import { fencesLevel, isClaimed, lastSuccess, type Release, releasesLevel } from '../../model/release.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { stackLabel } from '../../model/stack-label.js'
 import type { Op } from '../../store/command.js'
 import { servicesOfStack } from '../../store/nouns/release/capture.js'
+import { refuseOutdated, refuseOvertaken } from '../../store/nouns/release/fence-ops.js'
 import { changedMeanwhile } from '../../store/nouns/release/ops.js'
+import type { OfStack } from '../../store/nouns/release/rows.js'
 import type { View } from '../../store/view.js'
 import { forecastOf } from './end-state.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { lastVerdictOn, verdictOn, verdictOnFound } from './release-verdict.js'
 import type { ControlWorld } from './world.js'
-import type { Writer } from './writer.js'
+import { callerName, type Writer } from './writer.js'
 
 /** How often a deploy that waits for another looks again. Most deploys write for less than a second. */
 const claimPollMs = 50
@@ -42,15 +44,28 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
     const words = `the history of a stack needs level ${releasesLevel}, and the cluster is at level ${level}; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
   }
-  const begin = async (op: Omit<Extract<Op, { op: 'release.begin' }>, 'replaced'>, context: CallContext): Promise<void> => {
-    const newest = () => view().releasesOf(op).at(-1)
+  const numberOf = (of: OfStack, id: string) =>
+    view()
+      .releasesOf(of)
+      .find((each) => each.id === id)?.number
+  /** Waits while another deploy of the stack writes. */
+  const awaitTurn = async (
+    deploy: OfStack & { readonly id: string; readonly place?: number; readonly since?: number },
+    context: CallContext,
+  ): Promise<void> => {
+    const { id, place, since = 0 } = deploy
     // The rest of the deadline is left for the write.
-    const endMs = clock.now() + context.deadlineMs / 2
-    for (let last = newest(); last !== undefined && isClaimed(last, store.time.peek()); last = newest()) {
-      if (clock.now() >= endMs || context.signal?.aborted) throw changedMeanwhile(last, op.since)
-      await pause(clock, claimPollMs, context.signal)
+    for (const endMs = clock.now() + context.deadlineMs / 2; ; await pause(clock, claimPollMs, context.signal)) {
+      // A new leader may not have applied the entry that gave the place.
+      if (place !== undefined && place <= view().version) refuseOvertaken(view(), { ...deploy, place })
+      const last = view().releasesOf(deploy).at(-1)
+      if (last === undefined || last.id === id || !isClaimed(last, store.time.peek())) return
+      if (clock.now() >= endMs || context.signal?.aborted) throw changedMeanwhile(last, since)
     }
-    const [last, nowMs] = [newest(), store.time.peek()]
+  }
+  const begin = async (op: Omit<Extract<Op, { op: 'release.begin' }>, 'replaced'>, context: CallContext): Promise<void> => {
+    await awaitTurn(op, context)
+    const [last, nowMs] = [view().releasesOf(op).at(-1), store.time.peek()]
     if (last !== undefined && last.version > op.since) throw changedMeanwhile(last, op.since)
     const replaced = last ? lastVerdictOn(view(), last, nowMs) : verdictOnFound(view(), servicesOfStack(view(), op), nowMs)
     await submit([{ ...op, replaced }], context)
@@ -78,8 +93,15 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
         namesakes: target.uses.filter((use) => (idOf(use) ?? use.id) !== use.id).map(({ kind, name }) => ({ kind, name })),
       }
     },
+    'releases.enter': (_params, context) => submit([{ op: 'deploy.enter' }], context),
+    'releases.leave': async ({ stack, place, since, isUnchanged }, context) => {
+      const deploy = { ...stackIn(stack, context), place }
+      if (isUnchanged) await submit([{ op: 'deploy.unchanged', ...deploy, since, by: callerName(view(), context) }], context)
+      else refuseOutdated(view(), deploy, since)
+      return null
+    },
     'releases.begin': async ({ stack, services, removed, ...params }, context) => {
-      const [id, of, { name = '' }] = [idFrom(context.requestId), stackIn(stack, context), context.principal]
+      const [id, of] = [idFrom(context.requestId), stackIn(stack, context)]
       try {
         await once(context, () =>
           begin(
@@ -89,7 +111,7 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
               ...params,
               ...forecastOf(view(), of, { services, removed } as CheckedChange),
               id,
-              by: view().node(name)?.name ?? name,
+              by: callerName(view(), context),
             },
             context,
           ),
@@ -98,23 +120,21 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
         if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level') return null
         throw error
       }
-      return {
-        id,
-        number:
-          view()
-            .releasesOf(of)
-            .find((each) => each.id === id)?.number ?? 0,
-      }
+      return { id, number: numberOf(of, id) ?? 0 }
     },
-    'releases.report': async ({ stack, id, stage, outcome, reason = '' }, context) => {
+    'releases.report': async ({ stack, outcome, reason = '', ...params }, context) => {
+      const report = { ...stackIn(stack, context), ...params }
       const verdict = outcome && { verdict: { outcome, reason: clipped(reason) } }
-      await submit([{ op: 'release.report', ...stackIn(stack, context), id, stage, ...verdict }], context)
-      return null
+      if (report.place !== undefined) await awaitTurn(report, context)
+      await submit([{ op: 'release.report', ...report, ...verdict }], context)
+      return report.place === undefined ? null : (numberOf(report, report.id) ?? null)
     },
     'releases.forget': async ({ stack }, context) =>
       await once(context, async () => {
         const of = stackIn(stack, context)
-        if (view().releasesOf(of).length > 0) await submit([{ op: 'release.forget', ...of }], context)
+        if (levelOf(view().cluster) >= fencesLevel)
+          await submit([{ op: 'release.forget', ...of, by: callerName(view(), context) }], context)
+        else if (view().releasesOf(of).length > 0) await submit([{ op: 'release.forget', ...of }], context)
       }),
   }
 }

@@ -1,7 +1,10 @@
 /** The handlers' write access to the store. */
+
+import { inNamespace } from '../../model/namespace.js'
 import type { Op } from '../../store/command.js'
 import { refusalOf } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
+import type { View } from '../../store/view.js'
 import type { CallContext } from './handlers.js'
 
 export interface Writer {
@@ -13,7 +16,8 @@ export interface Writer {
 
 export function writerOf(store: Store): Writer {
   return {
-    submit: (ops, context) => store.submit(ops, submissionOf(context)).then(({ version }) => version),
+    submit: (ops, context) =>
+      store.submit(fenced(store.view(), ops, context), submissionOf(context)).then(({ version }) => version),
     async once(context, act) {
       const outcome = store.view().outcomeOf(context.requestId)
       if (outcome?.ok === false) throw refusalOf(outcome)
@@ -26,4 +30,15 @@ export function writerOf(store: Store): Writer {
 /** The log records the node that a caller acts as, and the caller's name for events. */
 export function submissionOf({ principal, requestId, deadlineMs, signal, audit }: CallContext) {
   return { requestId, by: principal.node ?? 'client', who: principal.name, deadlineMs, signal, audit }
+}
+
+export function callerName(view: View, { principal: { name = '' } }: CallContext): string {
+  return view.node(name)?.name ?? name
+}
+
+function fenced(view: View, ops: readonly Op[], context: CallContext): readonly Op[] {
+  if (context.deploy === undefined) return ops
+  const { stack, place, release } = context.deploy
+  const of = { stack, ...inNamespace(context.namespace), ...(release !== undefined && { release }) }
+  return [{ op: 'deploy.write', ...of, place, by: callerName(view, context) }, ...ops]
 }

@@ -39,7 +39,7 @@ function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHan
   return async (value, context) => {
     const { identity, link } = context
     const envelope = read(callEnvelopeSchema, value)
-    const { params, requestId, deadlineMs, forwarded, namespace } = envelope
+    const { params, requestId, deadlineMs, forwarded, namespace, deploy } = envelope
     const own = manager()
     const signal = isBrief && own?.leading ? undefined : context.signal
     const head = {
@@ -48,6 +48,7 @@ function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHan
       namespace,
       principal: principalOf(identity, link.remote, envelope, keyOf(identity, manager())),
       ...(signal && { signal }),
+      ...(deploy && { deploy }),
     }
     const answer = await gate.call(forwarded ? 'forwarded' : 'link', verb, params, head)
     if (token === undefined || identity.role !== 'operator' || own === undefined) return answer

@@ -11,7 +11,7 @@ import { follow, type Operation } from './operation.js'
 
 export const stacks = {
   'stack-deploy': {
-    verbs: ['releases.begin', 'releases.report'],
+    verbs: ['releases.enter', 'releases.begin', 'releases.report', 'releases.leave'],
     needs: ['stack'],
     async play(world, meanwhile) {
       const version = world.operator.newVersion('good')

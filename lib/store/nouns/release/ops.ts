@@ -2,17 +2,29 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { defaultNamespace, inNamespace } from '../../../model/namespace.js'
-import { lastSuccess, type Release, releaseOutcomes, releaseStages, releasesKept } from '../../../model/release.js'
+import {
+  fencesLevel,
+  isClaimed,
+  lastSuccess,
+  type Release,
+  releaseOutcomes,
+  releaseStages,
+  releasesKept,
+} from '../../../model/release.js'
 import { array, natural, number, object, oneOf, optional, record, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { quotaOf, refuseOverQuota, surgeFactor } from '../namespace/quotas.js'
 import { captured, writeReleases } from './capture.js'
+import { displaced, forgetFences, overtakeAll, refuseOutdated, refuseOvertaken } from './fence-ops.js'
 import { releaseBytesIn } from './queries.js'
+import type { OfStack } from './rows.js'
 
 const ofStack = { stack: string, namespace: optional(string) }
 const verdict = object({ outcome: oneOf(...releaseOutcomes), reason: string })
+const needOfPlace = ({ place }: { readonly place?: number }) =>
+  place === undefined ? undefined : { what: "a deploy's place in line", level: fencesLevel }
 
 export const releaseOps = {
   /** Closes the stack's newest release, and opens the next. Services without a history become release 1 first. */
@@ -25,6 +37,7 @@ export const releaseOps = {
         by: string,
         /** The version of the store from which the deploy was worked out. */
         since: natural,
+        place: optional(natural),
         scaled: array(string),
         rollbackTo: optional(natural),
         /** The leader's verdict on what the new release replaces. */
@@ -34,11 +47,15 @@ export const releaseOps = {
         comingBytes: optional(natural),
       },
     },
-    (draft, { since, replaced, rollbackTo, namespace, overlap, comingBytes = 0, ...given }) => {
+    (draft, { since, place, replaced, rollbackTo, namespace, overlap, comingBytes = 0, ...given }) => {
       const { tables, atMs, version } = draft
       checkNamespace(tables, namespace)
       const head = { ...given, ...inNamespace(namespace), startedAtMs: atMs, stageAtMs: atMs, version }
       const blank = { ...head, number: 1, reason: '', services: [], uses: [], changes: [] }
+      if (place !== undefined) {
+        refuseOvertaken(tables, { ...head, place })
+        refuseOutdated(tables, { ...head, place }, since)
+      }
       const was = tables.releasesOf(head)
       const newest = was.at(-1)
       if (newest !== undefined && newest.version > since) throw changedMeanwhile(newest, since)
@@ -58,15 +75,21 @@ export const releaseOps = {
       const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
       const { used, more } = writeMakingRoom(draft, head, was, all.filter(isKept), comingBytes)
       refuseOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${given.stack}`, used, more })
+      if (place === undefined) overtakeAll(draft, head, given.by)
     },
+    needOfPlace,
   ),
   /** The deploy's own report. An overtaken deploy may still say how it ended, but may not write again. No quota refuses it. */
   'release.report': operation(
-    { level: 5, fields: { ...ofStack, id: string, stage: oneOf(...releaseStages), verdict: optional(verdict) } },
-    (draft, { id, stage, verdict, ...of }) => {
+    {
+      level: 5,
+      fields: { ...ofStack, id: string, stage: oneOf(...releaseStages), verdict: optional(verdict), place: optional(natural) },
+    },
+    (draft, { id, stage, verdict, place, ...of }) => {
+      if (stage === 'writing' && place !== undefined) resume(draft, { ...of, place }, id)
       const was = draft.tables.releasesOf(of)
       const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
-      if (stage === 'writing' && (own === undefined || own !== newest)) throw overtaken(of.stack, newest)
+      if (stage === 'writing' && (own === undefined || own !== newest)) throw displaced(draft.tables, of)
       if (own === undefined) return
       const isMoved = own === newest && (stage === 'writing' || own.stage === 'writing')
       const moved = isMoved && { stage, stageAtMs: draft.atMs, version: draft.version }
@@ -82,10 +105,16 @@ export const releaseOps = {
         kept.map((each) => (each.id === id ? { ...each, services: [], uses: [], changes: [] } : each)),
       )
     },
+    needOfPlace,
   ),
-  'release.forget': operation({ level: 5, fields: ofStack }, (draft, of) => {
-    writeReleases(draft, draft.tables.releasesOf(of), [])
-  }),
+  'release.forget': operation(
+    { level: 5, fields: { ...ofStack, by: optional(string) } },
+    (draft, { by = '', ...of }) => {
+      writeReleases(draft, draft.tables.releasesOf(of), [])
+      if (of.namespace === undefined || draft.tables.namespace(of.namespace)) overtakeAll(draft, of, by)
+    },
+    ({ by }) => (by === undefined ? undefined : { what: 'release.forget', level: fencesLevel }),
+  ),
   /** Follows the write of a service that a rollback restores: its pre-deploy command has run for that spec before. */
   'release.restored': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
     const was = draft.tables.service(id)
@@ -96,6 +125,22 @@ export const releaseOps = {
 /** Histories do not keep a namespace from being removed. They go with it. */
 export function forgetReleasesIn(draft: Draft, namespace: string): void {
   writeReleases(draft, [...draft.tables.releasesIn(namespace)], [])
+  forgetFences(draft, [...draft.tables.stackFencesIn(namespace)])
+}
+
+/** A deploy that opened a release and wrote nothing has overtaken nobody. The release that it closed becomes the newest again. */
+function resume(draft: Draft, deploy: OfStack & { readonly place: number }, id: string): void {
+  refuseOvertaken(draft.tables, deploy)
+  const was = draft.tables.releasesOf(deploy)
+  const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
+  if (own === undefined || newest === undefined || own === newest || isClaimed(newest, draft.atMs)) return
+  refuseOutdated(draft.tables, deploy, own.version)
+  const outcome = newest.outcome === 'under-way' ? 'superseded' : newest.outcome
+  writeReleases(draft, was, [
+    ...was.slice(0, -1).filter((each) => each !== own),
+    { ...withoutOverlap(stoppedWriting(draft, newest)), outcome },
+    { ...own, number: newest.number + 1, outcome: 'under-way', reason: '' },
+  ])
 }
 
 /** The newest release, what it restores, and what a rollback would restore. */
@@ -142,13 +187,4 @@ function stoppedWriting(draft: Draft, release: Release): Release {
 export function changedMeanwhile({ stack, number, by, version }: Release, expected: number): SkeinError {
   const words = `stack ${stack} is being changed by ${by || 'another deploy'} (release ${number}); try again; nothing was changed`
   return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id: stack, version } })
-}
-
-function overtaken(stack: string, newest: Release | undefined): SkeinError {
-  const what = newest === undefined ? 'was removed' : `was deployed again, as release ${newest.number}`
-  const words = `stack ${stack} ${what} meanwhile, so this deploy writes no more; see skein stack history ${stack}`
-  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
-    expected: 0,
-    current: { id: stack, version: newest?.version ?? 0 },
-  })
 }

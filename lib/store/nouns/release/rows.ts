@@ -1,7 +1,7 @@
 /** The releases of stacks, and the specs that they hold. */
 
 import { defaultNamespace, namespaceOf } from '../../../model/namespace.js'
-import type { Release } from '../../../model/release.js'
+import type { Release, StackFence } from '../../../model/release.js'
 import { withBuilderByName } from '../../../model/restored-node.js'
 import type { ServiceSpec } from '../../../model/service.js'
 import { number, type Reader, string } from '../../../wire/decode.js'
@@ -31,10 +31,10 @@ const releaseForm = openFields<Release>({
   scaled: texts,
 })
 
-type OfStack = Pick<Release, 'namespace' | 'stack'>
+export type OfStack = Pick<Release, 'namespace' | 'stack'>
 
 /** The quotes keep one stack's prefix from matching another's keys, whatever the names are. */
-function prefixOf(of: OfStack): string {
+export function prefixOf(of: OfStack): string {
   return `${namespaceOf(of)}/${JSON.stringify(of.stack)}/`
 }
 
@@ -50,9 +50,20 @@ export const releases = noun({
   kinds: {
     release: kindOfRow({ code: 29, key: string, form: releaseForm, backup: { save: unchanged, restore: withRaisedVersion } }),
     releasedSpec: kindOfRow({ code: 30, key: string, form: userSpec, backup: { save: unchanged, restore: withBuilderByName } }),
+    /** Key: `prefixOf(stack)`. */
+    stackFence: kindOfRow({
+      code: 39,
+      key: string,
+      form: openFields<StackFence>({ stack: text, place: count, by: text, release: count, writer: count, version: count }),
+      backup: 'dropped',
+    }),
   },
   open() {
-    const tables = { release: new SortedTable<Release>(), releasedSpec: new SortedTable<ServiceSpec>() }
+    const tables = {
+      release: new SortedTable<Release>(),
+      releasedSpec: new SortedTable<ServiceSpec>(),
+      stackFence: new SortedTable<StackFence>(),
+    }
     return {
       tables,
       view: {
@@ -60,6 +71,9 @@ export const releases = noun({
         releasesOf: (of: OfStack): readonly Release[] => [...tables.release.valuesWithPrefix(prefixOf(of))],
         releasesIn: (namespace = defaultNamespace): Iterable<Release> => tables.release.valuesWithPrefix(`${namespace}/`),
         releasedSpec: (of: OfStack, digest: string) => tables.releasedSpec.get(releasedSpecKey(of, digest)),
+        stackFence: (of: OfStack) => tables.stackFence.get(prefixOf(of)),
+        stackFencesIn: (namespace = defaultNamespace): Iterable<StackFence> =>
+          tables.stackFence.valuesWithPrefix(`${namespace}/`),
         releases: (): Iterable<Release> => tables.release.values(),
       },
     }
