@@ -3,6 +3,7 @@
 import { type Route, secretsOfCertificate, secretsOfRoutes } from '../model/http-route.js'
 import type { PayloadKind } from '../model/payload.js'
 import type { ServiceSpec } from '../model/service.js'
+import { generationLabel, generationOf } from '../model/stack-label.js'
 import { namespaceLabel } from './deploy-plan.js'
 
 interface Named {
@@ -10,8 +11,6 @@ interface Named {
   readonly labels: Readonly<Record<string, string>>
 }
 
-/** Holds the name of the first generation. It tells a counted name from a name that a user ended with `-2`. */
-const generationLabel = 'skein.generation-of'
 const nameLengthMax = 64
 
 /** The stack's existing generations of a secret or config, newest first. */
@@ -19,12 +18,12 @@ export function generationsOf<Current extends Named>(desired: Named, current: re
   return current
     .filter(({ name, labels }) => (labels[generationLabel] ?? name) === desired.name)
     .filter(({ labels }) => labels[namespaceLabel] === desired.labels[namespaceLabel])
-    .sort((a, b) => numberOf(b) - numberOf(a))
+    .sort((a, b) => generationOf(b) - generationOf(a))
 }
 
 /** The first name after the newest generation that is not in `taken`. */
 export function nextName(first: string, newest: Named, taken: ReadonlySet<string>): string {
-  for (let number = numberOf(newest) + 1; ; number++) {
+  for (let number = generationOf(newest) + 1; ; number++) {
     const suffix = `-${number}`
     const name = `${first.slice(0, nameLengthMax - suffix.length)}${suffix}`
     if (!taken.has(name)) return name
@@ -72,8 +71,4 @@ function withUsers(route: Route, names: ReadonlyMap<string, string>): Route {
 function nameIn(use: string | { readonly secret: string } | { readonly config: string }): string {
   if (typeof use === 'string') return use
   return 'secret' in use ? use.secret : use.config
-}
-
-function numberOf({ name, labels }: Named): number {
-  return labels[generationLabel] === undefined ? 1 : Number(/-(\d{1,9})$/.exec(name)?.[1] ?? 1)
 }

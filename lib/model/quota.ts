@@ -82,4 +82,9 @@ export interface QuotaUse {
   readonly used?: number
   /** The quota that the admin set, or else the default. Absent: no bound. */
   readonly limit?: number
+  /** The history that gives way when new work needs the room. Absent: nothing does. */
+  readonly reclaims?: string
 }
+
+/** From this level on, history gives way at a quota, and volumes are counted from the specs. */
+export const reclaimLevel = 6

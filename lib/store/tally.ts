@@ -17,6 +17,14 @@ export class Tally {
     return namespace === undefined || namespace === defaultNamespace ? this.#ofDefault : (this.#amounts.get(namespace) ?? 0)
   }
 
+  /** The tenant with the largest amount. The name decides a tie, so that all replicas agree. */
+  largestTenant(): string | undefined {
+    let [largest, most]: [string | undefined, number] = [undefined, 0]
+    for (const [name, amount] of this.#amounts)
+      if (amount > most || (amount === most && name < (largest ?? ''))) [largest, most] = [name, amount]
+    return largest
+  }
+
   add(namespace: string | undefined, by: number): void {
     if (namespace === undefined) {
       this.#ofDefault += by

@@ -82,15 +82,20 @@ t.test('a deploy and a rollback are judged by their end state', async (t) => {
   t.match(await deploy(`two: ${idle(4)}`, { prune: true }), { removed: ['s_one'] })
 })
 
-t.test('a refusal names the earlier values that fill the quota of secrets', async (t) => {
+t.test('earlier values give way at the quota of secrets, but not that of the last good release', async (t) => {
   await peer.namespaces.create({ name: 'keys', allow: ['process'], quota: { secrets: 2 } })
   const { stacks, secrets } = peer.namespace('keys')
-  const text = `services: { a: ${idle(0, 'secrets: [key]')} }\nsecrets: { key: { file: key } }`
+  const text = `services: { a: ${idle(1, 'secrets: [key]')} }\nsecrets: { key: { file: key } }`
   const deploy = (key: string) => stacks.deploy({ name: 's', text, files: { key } })
   for (const key of ['1', '2']) await deploy(key)
-  await t.rejects(deploy('3'), /uses 2 of 2 .* kept for rollbacks .* skein secret rm s_key makes room/)
-  await secrets.remove('s_key')
   t.match(await deploy('3'), { secretsCreated: ['s_key-3'] })
+  t.strictSame(
+    (await stacks.history('s')).items.map(({ number }) => number),
+    [3, 2],
+  )
+  await stacks.rollback('s')
+  await t.rejects(deploy('4'), /uses 2 of 2 .* the last good release stays.* skein secret rm s_key-3 makes room/)
+  t.ok(await secrets.matches('s_key-2', '2'))
 })
 
 t.test("a deploy in default changes nothing if it needs a namespace's port or host", async (t) => {

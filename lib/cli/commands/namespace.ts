@@ -197,10 +197,15 @@ function settingLines({
 function usageLines({ usage }: NamespaceDetail): string[] {
   const amount = (value: number | undefined, unit: QuotaUse['unit']): string =>
     value === undefined ? '-' : unit === 'bytes' ? memory(value) : String(value)
-  const rows = Object.entries(usage).map(([name, { unit, used, limit }]) => [name, amount(used, unit), amount(limit, unit)])
+  const rows = Object.entries(usage).map(([name, { unit, used, limit, reclaims }]) => [
+    name,
+    amount(used, unit),
+    amount(limit, unit),
+    reclaims,
+  ])
   const width = Math.max(...Object.keys(usage).map(({ length }) => length)) + 2
-  return [['QUOTA', 'USED', 'LIMIT'], ...rows].map(
-    ([name = '', used = '', limit]) => name.padEnd(width) + used.padEnd(12) + limit,
+  return [['QUOTA', 'USED', 'LIMIT', 'GIVES WAY'], ...rows].map(([name = '', used = '', limit = '', reclaims = '']) =>
+    (name.padEnd(width) + used.padEnd(12) + limit.padEnd(12) + reclaims).trimEnd(),
   )
 }
 

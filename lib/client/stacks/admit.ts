@@ -90,7 +90,7 @@ async function problemsInNamespace(flow: Workflow, writes: Writes): Promise<read
   })
 }
 
-/** Only the user can decide that no rollback needs an earlier value. */
+/** Only the user can give up the values of the last good release, or any earlier value below level 6. */
 function earlierValues(kind: PayloadKind, { spare, outdated }: PayloadPlan): string {
   const [oldest] = spare
   if (outdated.length === 0) return ''

@@ -41,7 +41,9 @@ export class BlobKeeper implements Keeper {
   #changed = deferred()
   /** False until the first blob appears. Until then no node is asked anything. */
   #isActive = false
-  #blobCount = 0
+  /** The records of the last round, and the files of those that have gone since a restore. */
+  #blobs: readonly StoredBlob[] = []
+  readonly #collected = new Set<string>()
   #isSubmitting = false
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined
   #undo: readonly (() => void)[] = []
@@ -115,9 +117,7 @@ export class BlobKeeper implements Keeper {
     const [view, nowMs] = [store.view(), store.time.now()]
     this.#timer = undefined
     this.#isActive = true
-    // Records were collected, or went with their namespace.
-    if (view.blobCount() < this.#blobCount) this.#swept.clear()
-    this.#blobCount = view.blobCount()
+    this.#noteGone()
     const { ops, wanting, dueAtMs } = planBlobs(view, nowMs)
     if (ops.length > 0 && !this.#isSubmitting) this.#run(() => this.#submitPlan(ops))
     this.#startCopies(wanting)
@@ -126,6 +126,16 @@ export class BlobKeeper implements Keeper {
     if (view.blobCount() > 0) this.#schedule(Math.min(sweepEveryMs, Math.max(gatherMs, dueAtMs - nowMs)))
     this.#changed.resolve()
     this.#changed = deferred()
+  }
+
+  /** Records were collected, gave way to others, or went with their namespace. */
+  #noteGone(): void {
+    const view = this.#world.store.view()
+    const gone = this.#blobs.filter(({ id, digest, namespace }) => view.blob(digest, namespace)?.id !== id)
+    this.#blobs = [...view.blobs()]
+    if (gone.length > 0) this.#swept.clear()
+    if (!this.#blobs.some(({ isRestored }) => isRestored)) this.#collected.clear()
+    else for (const { id, file } of gone) this.#collected.add(file ?? `${id}.part`)
   }
 
   /** Runs a job beside the rounds. The round that follows finds what the job has left undone. */
@@ -220,7 +230,7 @@ export class BlobKeeper implements Keeper {
     // A deposed leader does not know the blobs of its successor, and would take them for garbage.
     await confirm()
     const busy = new Set([...this.uploads.finishing, ...this.#copying])
-    const { ops, garbage } = compareShelf(store.view(), node, { listed, before, busy })
+    const { ops, garbage } = compareShelf(store.view(), node, { listed, before, busy }, this.#collected)
     await this.#submit(ops)
     if (garbage.length === 0) return
     await askShelf(node, { type: 'remove', names: garbage }, signal)

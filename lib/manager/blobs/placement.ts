@@ -6,7 +6,15 @@ import { softwareOf } from '../../model/level.js'
 import { inNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import type { Op } from '../../store/command.js'
-import { blobUses, missingSinceRestore, neededBlobs, withLayers, wordsOfUses } from '../../store/nouns/blob/queries.js'
+import {
+  blobUses,
+  missingSinceRestore,
+  neededBlobs,
+  pausedSinceRestore,
+  withLayers,
+  wordsOfUses,
+} from '../../store/nouns/blob/queries.js'
+import { reclaims } from '../../store/nouns/namespace/history.js'
 import type { View } from '../../store/view.js'
 
 const copiesWanted = 2
@@ -26,12 +34,18 @@ export function planBlobs(view: View, nowMs: number): BlobPlan {
   const kept = new Set([...needed, ...reserved.flatMap(({ digest, namespace }) => withLayers(view, [digest], namespace))])
   const shelves = shelvesOf(view)
   const ops: Op[] = [...kept].flatMap((blob) => surplusHolders(view, blob).map((node) => holdOp(blob, node, false)))
-  if (kept.size < view.blobCount() && missingSinceRestore(view).length === 0) ops.push({ op: 'blobs.collect' })
+  if (kept.size < view.blobCount() && mayCollect(view, kept)) ops.push({ op: 'blobs.collect' })
   const wanting = [...kept]
     .filter((blob) => liveHolders(view, blob).length > 0)
     .map((blob) => ({ blob, takers: takersOf(view, blob, shelves) }))
     .filter(({ takers }) => takers.length > 0)
   return { ops, wanting, dueAtMs: reserved.reduce((soonest, blob) => Math.min(soonest, blob.reservedUntilMs), Infinity) }
+}
+
+/** Below level 6, `blobs.collect` spares no namespace. */
+function mayCollect(view: View, kept: ReadonlySet<StoredBlob>): boolean {
+  const paused = pausedSinceRestore(view)
+  return paused.size === 0 || (reclaims(view) && [...view.blobs()].some((blob) => !kept.has(blob) && !paused.has(blob.namespace)))
 }
 
 /** A single copy is reported only if another node could take a second. */
@@ -84,11 +98,13 @@ function safeHolders(view: View, blob: StoredBlob): readonly string[] {
  * Compares what a node has listed with the tables.
  * @param before The files that the node held according to the tables before it was asked. Later ones cannot be in its list.
  * @param busy The files that are being finished or copied, and that the tables will name shortly.
+ * @param collected Files whose records this leader saw go. While a restore lacks blobs, other unknown files stay.
  */
 export function compareShelf(
   view: View,
   node: string,
   { listed, before, busy }: Readonly<Record<'listed' | 'before' | 'busy', ReadonlySet<string>>>,
+  collected: ReadonlySet<string> = new Set(),
 ): { readonly ops: readonly Op[]; readonly garbage: readonly string[] } {
   const ops: Op[] = []
   const wanted = new Set(busy)
@@ -103,7 +119,8 @@ export function compareShelf(
     if (!holds && isWanting && listed.has(file)) ops.push(holdOp(blob, node, true))
   }
   const garbage = [...listed].filter((name) => !wanted.has(name))
-  return { ops, garbage: garbage.length > 0 && missingSinceRestore(view).length > 0 ? [] : garbage }
+  const isPaused = garbage.length > 0 && missingSinceRestore(view).length > 0
+  return { ops, garbage: isPaused ? garbage.filter((name) => collected.has(name)) : garbage }
 }
 
 export function holdOp({ namespace, digest, file = '' }: StoredBlob, node: string, holds: boolean): Op {

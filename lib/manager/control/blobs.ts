@@ -51,8 +51,12 @@ export function blobHandlers(world: ControlWorld, { submit }: Writer): Handlers<
         ? new Map(missing.map(({ digest }) => [digest, world.node]))
         : await receiversOf(world, missing, context)
       const isFresh = ({ digest }: (typeof blobs)[number]): boolean =>
-        !receivers.has(digest) && (found(digest)?.reservedUntilMs ?? 0) > store.time.now() + 0.9 * blobReservedMs
-      const ops = blobs.filter((each) => !isFresh(each)).map((each) => opOf(each, receivers.get(each.digest)))
+        !receivers.has(digest) &&
+        (found(digest)?.reservedUntilMs ?? 0) > store.time.now() + 0.9 * blobReservedMs &&
+        missing.length === 0
+      // Known blobs come first. Otherwise they could give way to the new blobs of their own image.
+      const inOrder = blobs.toSorted((a, b) => Number(!found(a.digest)) - Number(!found(b.digest)))
+      const ops = inOrder.filter((each) => !isFresh(each)).map((each) => opOf(each, receivers.get(each.digest)))
       if (ops.length > 0) await submit(ops, context)
       for (const blob of blobs.flatMap(({ digest }) => found(digest) ?? [])) world.blobKeeper().forgive(blob)
       return blobs.map(({ digest }) => digest).filter((digest) => !isStored(found(digest)))

@@ -1,33 +1,39 @@
 /** Judges a change of several objects by the state that it leaves behind. Pure. */
 
-import type { CheckedChange } from '../../contract/namespaces.js'
+import type { CheckedChange, SizedPayload } from '../../contract/namespaces.js'
 import { type Namespace, namespaceOf } from '../../model/namespace.js'
+import type { PayloadKind } from '../../model/payload.js'
 import type { QuotaName } from '../../model/quota.js'
 import type { Overlap, Release } from '../../model/release.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import { sealingBytesMax } from '../../model/secret.js'
-import { growthOf, refuseSurge } from '../../store/nouns/namespace/admit.js'
+import { growthOf, refuseSurge, refuseTooManyVolumes } from '../../store/nouns/namespace/admit.js'
 import { demandIn, demandNames, demandOf, demandOfService, nothing } from '../../store/nouns/namespace/demand.js'
+import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import { inUnit, quotaOf, quotas, refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
+import { dispensablePayloads } from '../../store/nouns/payload/reclaim.js'
 import { measured, servicesOfStack } from '../../store/nouns/release/capture.js'
 import { entryBytes } from '../../store/nouns/release/queries.js'
 import type { View } from '../../store/view.js'
 
 /** @throws {SkeinError} ERR_SKEIN_OVER_QUOTA with the present use, and what the whole change adds */
 export function refuseEndState(view: View, tenant: Namespace, change: CheckedChange): void {
-  const { services = [], removed = [], networks = [], secrets = [], configs = [] } = change
-  const additions = [
-    ['network', 'networks', networks.map(({ name }) => ({ name, more: 1 }))],
-    ['secret', 'secrets', secrets.map(({ name }) => ({ name, more: 1 }))],
-    ['config', 'configs', configs.map(({ name }) => ({ name, more: 1 }))],
-    ['secret', 'secretBytes', secrets.map(({ name, sizeBytes }) => ({ name, more: sizeBytes + sealingBytesMax }))],
-    ['config', 'configBytes', configs.map(({ name, sizeBytes }) => ({ name, more: sizeBytes }))],
-  ] as const
-  for (const [kind, quota, items] of additions) refuseSum(view, tenant.name, kind, quota, items)
+  const { services = [], removed = [], networks = [] } = change
+  refuseSum(
+    view,
+    tenant.name,
+    'network',
+    'networks',
+    networks.map(({ name }) => ({ name, more: 1 })),
+  )
+  for (const kind of ['secret', 'config'] as const) refusePayloads(view, tenant.name, kind, change[`${kind}s`] ?? [])
   const written = services.map((given) => {
     const { spec, resolved } = resolveServiceSpec(given)
-    return { name: spec.name, growth: growthOf(view, tenant, view.serviceByName(spec.name, tenant.name)?.id, spec, resolved) }
+    const id = view.serviceByName(spec.name, tenant.name)?.id
+    const scoped = { ...resolved, task: { ...resolved.task, ...scopedIn(view, tenant.name) } }
+    return { id: id ?? '', name: spec.name, spec, resolved: scoped, growth: growthOf(view, tenant, id, spec, resolved) }
   })
+  refuseTooManyVolumes(view, tenant.name, written)
   const gone = [...new Set(removed)].flatMap((name) => view.serviceByName(name, tenant.name) ?? [])
   const freed = gone.map((service) => ({ name: service.spec.name, held: demandOfService(view, tenant, service) }))
   const peak = { ...nothing }
@@ -41,6 +47,23 @@ export function refuseEndState(view: View, tenant: Namespace, change: CheckedCha
   }
   const last = written.findLast(({ growth }) => demandNames.some((quota) => growth[quota] > 0))
   if (last) refuseSurge(view, tenant.name, `service ${last.name}`, demandIn(view, tenant.name, 'unfinished'), peak)
+}
+
+/** Earlier values give way as each new value is written. */
+function refusePayloads(view: View, namespace: string, kind: PayloadKind, added: readonly SizedPayload[]): void {
+  if (added.length === 0) return
+  const items = [
+    ...dispensablePayloads(view, namespace, kind).map(({ name, sizeBytes }) => ({ name, count: -1, more: -sizeBytes })),
+    ...added.map(({ name, sizeBytes }) => ({ name, count: 1, more: sizeBytes + (kind === 'secret' ? sealingBytesMax : 0) })),
+  ]
+  refuseSum(
+    view,
+    namespace,
+    kind,
+    `${kind}s`,
+    items.map(({ name, count }) => ({ name, more: count })),
+  )
+  refuseSum(view, namespace, kind, `${kind}Bytes`, items)
 }
 
 /** The refusal names the first item that does not fit after everything is given back. */

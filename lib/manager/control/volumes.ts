@@ -26,6 +26,7 @@ import type { Op } from '../../store/command.js'
 import { findNode } from '../../store/index.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import { refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
+import { unboundVolumesIn } from '../../store/nouns/namespace/volume-count.js'
 import { refuseBusy } from '../../store/nouns/transfer/ends.js'
 import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
@@ -76,7 +77,8 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
     'volumes.bind': async ({ name: given, node, empty }, context) => {
       const name = bindingNamed(view(), context, given)
       await once(context, async () => {
-        refuseOverQuota(view(), context.namespace, 'volumes', { subject: dataWords(name), more: Number(!view().volume(name)) })
+        const isCounted = view().volume(name) !== undefined || unboundVolumesIn(view(), context.namespace).has(name)
+        refuseOverQuota(view(), context.namespace, 'volumes', { subject: dataWords(name), more: Number(!isCounted) })
         const bind = await bindingFor(world, name, node, { empty })
         await submit(rebindOps(view(), bind), context)
       })

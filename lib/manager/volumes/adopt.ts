@@ -5,10 +5,10 @@ import { meetsConstraints } from '../../model/constraints.js'
 import type { Node } from '../../model/node.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../../model/service.js'
-import { boundVolumesOf, dataOf, volumesOf } from '../../model/volume.js'
+import { boundVolumesOf, volumesOf } from '../../model/volume.js'
 import type { Op } from '../../store/command.js'
+import { refuseTooManyVolumes } from '../../store/nouns/namespace/admit.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
-import { quotaOf, refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
 import { hasMarks } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { type Answered, type Engines, lookUpMs } from '../engines/engines.js'
@@ -33,23 +33,18 @@ export type AdoptOp = Extract<Op, { op: 'volume.adopt' }>
  * ERR_SKEIN_OVER_QUOTA
  */
 export async function adoptVolumes(view: View, engines: Engines, planned: readonly Planned[]): Promise<readonly AdoptOp[]> {
-  for (const each of planned) refuseTooManyVolumes(view, each)
+  const namespace = planned[0]?.spec.task.namespace
+  if (namespace !== undefined)
+    refuseTooManyVolumes(
+      view,
+      namespace,
+      planned.map(({ service, spec }) => ({ id: service, resolved: spec })),
+    )
   const open = planned.filter(({ service, spec }) =>
     [1, Math.max(1, spec.mode.replicas)].some((slot) => boundVolumesOf(spec, service, slot).some((name) => !view.volume(name))),
   )
   if (open.length === 0) return []
   return chooseCopies(view, open, await engines.askAll(engines.nodes(), 'listVolumes', {}, lookUpMs))
-}
-
-/** The scheduler binds volumes and cannot refuse them, so the quota is checked when a spec is written. */
-function refuseTooManyVolumes(view: View, { service, spec }: Planned): void {
-  const { namespace } = spec.task
-  const limit = quotaOf(view, namespace, 'volumes')
-  if (limit === undefined) return
-  const slots = Array.from({ length: Math.min(spec.mode.replicas, limit + 1) }, (_, at) => at + 1)
-  const names = slots.flatMap((slot) => dataOf(spec, service, slot).flatMap(({ name, binds }) => (binds ? name : [])))
-  const more = new Set(names.filter((name) => view.volume(name) === undefined)).size
-  refuseOverQuota(view, namespace, 'volumes', { subject: `service ${spec.name}`, more })
 }
 
 /** Pure. @throws {SkeinError} ERR_SKEIN_PRECONDITION */

@@ -6,9 +6,11 @@ import { inNamespace } from '../../../model/namespace.js'
 import { array, boolean, bytes, natural, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
+import { reclaims } from '../namespace/history.js'
 import { checkNamespace } from '../namespace/queries.js'
-import { refuseOverQuota } from '../namespace/quotas.js'
-import { neededBlobs, withLayers } from './queries.js'
+import { fitsQuota, refuseOverQuota } from '../namespace/quotas.js'
+import { neededBlobs, pausedSinceRestore, withLayers } from './queries.js'
+import { reclaimBlobs, reclaimSharedBlobs } from './reclaim.js'
 import { blobKey } from './rows.js'
 
 const ofBlob = { namespace: optional(string), digest: string }
@@ -23,6 +25,15 @@ export const blobOps = {
     (draft, { namespace, digest, id, sizeBytes, sealed, uploadAt }) => {
       checkNamespace(draft.tables, namespace)
       const was = draft.tables.blob(digest, namespace)
+      if (was === undefined) {
+        const { tables } = draft
+        reclaimBlobs(
+          draft,
+          namespace,
+          () => fitsQuota(tables, namespace, 'blobs', 1) && fitsQuota(tables, namespace, 'blobBytes', sizeBytes),
+        )
+        reclaimSharedBlobs(draft, () => tables.blobCount() < blobsMax)
+      }
       if (was === undefined && draft.tables.blobCount() >= blobsMax) throw tooMany('files and layers', blobsMax)
       const isKept = was !== undefined && (was.file !== undefined || was.sizeBytes === sizeBytes)
       const subject = `blob ${shortDigest(digest)}`
@@ -52,8 +63,9 @@ export const blobOps = {
     const needed = neededBlobs(tables)
     const reserved = [...tables.blobs()].filter(({ reservedUntilMs }) => reservedUntilMs > atMs)
     const kept = new Set(reserved.flatMap(({ digest, namespace }) => withLayers(tables, [digest], namespace)))
+    const paused = reclaims(tables) ? pausedSinceRestore(tables) : undefined
     for (const blob of tables.blobs())
-      if (!needed.has(blob) && !kept.has(blob))
+      if (!needed.has(blob) && !kept.has(blob) && !paused?.has(blob.namespace))
         draft.write({ kind: 'blob', key: blobKey(blob.namespace, blob.digest), record: undefined })
     for (const { name, digest, namespace } of tables.imageTags())
       if (tables.blob(digest, namespace) === undefined)
@@ -64,8 +76,10 @@ export const blobOps = {
     { level: 5, fields: { ...ofBlob, name: string, platform: string, layers: array(string), isBuilt: boolean } },
     (draft, { namespace, digest, name, platform, layers, isBuilt }) => {
       const { tables, atMs } = draft
-      const [config] = [digest, ...layers].map((each) => storedBlob(draft, each, namespace))
       const more = tables.imageTag(name, namespace) === undefined ? 1 : 0
+      reclaimBlobs(draft, namespace, () => fitsQuota(tables, namespace, 'images', more))
+      reclaimSharedBlobs(draft, () => tables.imageTagCount() + more <= tagsMax)
+      const [config] = [digest, ...layers].map((each) => storedBlob(draft, each, namespace))
       if (tables.imageTagCount() + more > tagsMax) throw tooMany('images', tagsMax)
       refuseOverQuota(tables, namespace, 'images', { subject: `image ${name}`, more })
       write(draft, { ...(config as StoredBlob), image: { platform, layers } })

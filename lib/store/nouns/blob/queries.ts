@@ -40,9 +40,14 @@ export function neededBlobs(view: View): ReadonlySet<StoredBlob> {
   return new Set(Array.from(blobUses(view), ({ blob }) => blob))
 }
 
-/** What a restore did not bring back, and no node has shown since. Nothing is collected until this is empty. */
+/** What a restore did not bring back, and no node has shown since. */
 export function missingSinceRestore(view: View): readonly BlobUse[] {
   return [...blobUses(view)].filter(({ blob }) => blob.isRestored)
+}
+
+/** The namespaces in which nothing is collected, because they miss a blob since a restore. Undefined stands for `default`. */
+export function pausedSinceRestore(view: View): ReadonlySet<string | undefined> {
+  return new Set(missingSinceRestore(view).map(({ blob }) => blob.namespace))
 }
 
 /** Names the images and files for people, each once. */

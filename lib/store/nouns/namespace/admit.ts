@@ -10,8 +10,10 @@ import { closed, groupsOfSpec, objectionsToSpec, refuseObjections, ungranted } f
 import type { View } from '../../view.js'
 import { type Demand, demandIn, demandNames, demandOf, demandOfService, nothing } from './demand.js'
 import { refuseOthersGrants } from './grants.js'
+import { reclaims } from './history.js'
 import { findNamespace } from './queries.js'
 import { amountText, inUnit, quotaOf, refuseOverQuota, surgeFactor } from './quotas.js'
+import { unboundVolumesIn, unboundVolumesOf } from './volume-count.js'
 
 /**
  * The leader's part: judges the settings, notes the groups that they need, and adds the namespace's defaults.
@@ -48,10 +50,28 @@ export function admitService(view: View, write: ServiceWrite): void {
   const subject = `service ${spec.name}`
   const guarded = (resolved.groups ?? []).map((group) => ({ path: 'task', group }))
   refuseObjections(namespace, subject, [...closed(tenant, guarded), ...ungranted(tenant, resolved)])
+  if (!isRescue && reclaims(view)) refuseTooManyVolumes(view, namespace, [write])
   const more = growthOf(view, tenant, id, spec, resolved)
   if (demandNames.every((name) => more[name] <= 0)) return
   if (!isRescue) refuseGrowth(view, tenant, write, more)
   refuseSurge(view, namespace, subject, demandIn(view, namespace, isRescue ? 'desired' : 'unfinished'), more)
+}
+
+/** A volume that the writes give up makes no room, because its data stays. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA */
+export function refuseTooManyVolumes(
+  view: View,
+  namespace: string,
+  writes: readonly (Pick<ServiceWrite, 'id' | 'resolved'> & { readonly spec?: ServiceSpec })[],
+): void {
+  let counted: ReadonlySet<string> | undefined
+  const added = new Set<string>()
+  for (const { id, spec, resolved } of writes) {
+    for (const name of unboundVolumesOf(view, id || resolved.name, resolved, spec?.autoscale?.max)) {
+      counted ??= unboundVolumesIn(view, namespace)
+      if (!counted.has(name)) added.add(name)
+    }
+    refuseOverQuota(view, namespace, 'volumes', { subject: `service ${resolved.name}`, more: added.size })
+  }
 }
 
 /** What a spec adds to its namespace's use. @param id The service that it replaces, if there is one. */

@@ -8,6 +8,8 @@ import { volumeBytesIn } from '../disk/queries.js'
 import { releaseBytesIn } from '../release/queries.js'
 import { sparesIn } from '../transfer/queries.js'
 import { type Demand, demandIn, labelBytes } from './demand.js'
+import { reclaims } from './history.js'
+import { volumeCountIn } from './volume-count.js'
 
 interface QuotaRow {
   readonly unit: QuotaUse['unit']
@@ -15,12 +17,16 @@ interface QuotaRow {
   readonly default?: number
   /** Must not read other namespaces' rows. Left out if the tables do not hold the use. */
   readonly used?: (view: View, namespace: string) => number
+  /** The history that gives way before the quota refuses anything. */
+  readonly reclaims?: string
 }
 
 /** Rollouts, the leader's rollbacks and deploys that are under way may take a namespace this far over its quota. */
 export const surgeFactor = 2
 
 const mebibyte = 1024 * 1024
+
+const [oldReleases, completedJobs] = ['old releases', 'completed jobs']
 
 const demanded = (name: keyof Demand) => (view: View, namespace: string) => inUnit(name, demandIn(view, namespace)[name])
 
@@ -36,14 +42,15 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
   routes: { unit: 'count', default: 200, used: demanded('routes') },
   ports: { unit: 'count', default: 500, used: demanded('ports') },
   networks: { unit: 'count', default: 20, used: (view, name) => sum(view.networksIn(name), () => 1) - 1 },
-  volumes: { unit: 'count', default: 500, used: (view, name) => view.volumeCountOf(view.namespace(name)?.id ?? '') },
+  volumes: { unit: 'count', default: 500, used: volumeCountIn },
   volumeBytes: { unit: 'bytes', used: (view, name) => volumeBytesIn(view, name) },
   // Let's Encrypt takes 300 orders of one account in three hours.
   acmeOrders: { unit: 'count', default: 20 },
   accessKeys: { unit: 'count', default: 100, used: (view, name) => view.accessKeyCountIn(name) },
-  secrets: { unit: 'count', default: 500, used: (view, name) => sum(view.secretsIn(name), () => 1) },
+  secrets: { unit: 'count', reclaims: oldReleases, default: 500, used: (view, name) => sum(view.secretsIn(name), () => 1) },
   secretBytes: {
     unit: 'bytes',
+    reclaims: oldReleases,
     default: 16 * mebibyte,
     used: (view, name) => sum(view.secretsIn(name), ({ sealed, labels }) => sealed.length + labelBytes(labels)),
   },
@@ -53,31 +60,38 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
     default: 50 * 1024 * mebibyte,
     used: (view, name) => sum(sparesIn(view, name), ({ sizeBytes }) => sizeBytes),
   },
-  configs: { unit: 'count', default: 500, used: (view, name) => sum(view.configsIn(name), () => 1) },
+  configs: { unit: 'count', reclaims: oldReleases, default: 500, used: (view, name) => sum(view.configsIn(name), () => 1) },
   configBytes: {
     unit: 'bytes',
+    reclaims: oldReleases,
     default: 32 * mebibyte,
     used: (view, name) => sum(view.configsIn(name), ({ data, labels }) => data.length + labelBytes(labels)),
   },
-  blobs: { unit: 'count', default: 2_000, used: (view, name) => sum(view.blobsIn(name), () => 1) },
+  blobs: { unit: 'count', reclaims: oldReleases, default: 2_000, used: (view, name) => sum(view.blobsIn(name), () => 1) },
   blobBytes: {
     unit: 'bytes',
+    reclaims: oldReleases,
     default: 10_240 * mebibyte,
     used: (view, name) => sum(view.blobsIn(name), ({ sizeBytes }) => sizeBytes),
   },
-  images: { unit: 'count', default: 200, used: (view, name) => sum(view.imageTagsIn(name), () => 1) },
+  images: { unit: 'count', reclaims: oldReleases, default: 200, used: (view, name) => sum(view.imageTagsIn(name), () => 1) },
   keys: { unit: 'count', default: 100_000, used: (view, name) => view.keyUse.keys.of(name) },
   keyBytes: { unit: 'bytes', default: 16 * mebibyte, used: (view, name) => view.keyUse.keyBytes.of(name) },
   leases: { unit: 'count', default: 1_000, used: (view, name) => view.leases.counts('lease').of(name) },
   locks: { unit: 'count', default: 1_000, used: (view, name) => view.leases.counts('claim').of(name) },
   duties: { unit: 'count', default: 100, used: (view, name) => view.leases.claimedIn(name).length },
-  queues: { unit: 'count', default: 100, used: (view, name) => view.queues.use.queues.of(name) },
-  queueJobs: { unit: 'count', default: 100_000, used: (view, name) => view.queues.use.jobs.of(name) },
-  queueBytes: { unit: 'bytes', default: 16 * mebibyte, used: (view, name) => view.queues.use.bytes.of(name) },
+  queues: { unit: 'count', reclaims: completedJobs, default: 100, used: (view, name) => view.queues.use.queues.of(name) },
+  queueJobs: { unit: 'count', reclaims: completedJobs, default: 100_000, used: (view, name) => view.queues.use.jobs.of(name) },
+  queueBytes: {
+    unit: 'bytes',
+    reclaims: completedJobs,
+    default: 16 * mebibyte,
+    used: (view, name) => view.queues.use.bytes.of(name),
+  },
   machines: { unit: 'count', default: 4, used: (view, name) => view.machines.counts.of(name) },
   machineBytes: { unit: 'bytes', default: 64 * mebibyte, used: (view, name) => view.machines.sizes.of(name) },
-  topicBytes: { unit: 'bytes', default: 4 * mebibyte },
-  releaseBytes: { unit: 'bytes', default: 16 * mebibyte, used: releaseBytesIn },
+  topicBytes: { unit: 'bytes', reclaims: 'old messages', default: 4 * mebibyte },
+  releaseBytes: { unit: 'bytes', reclaims: oldReleases, default: 16 * mebibyte, used: releaseBytesIn },
 }
 
 export const quotaNames = Object.keys(quotas) as readonly QuotaName[]
@@ -105,15 +119,32 @@ export function refuseOverQuota(view: View, namespace: string | undefined, name:
   // Sums of fractions of processors are not exact.
   if (used + more <= limit + 1e-9) return
   const [has, adds, most] = [used, more, limit].map((amount) => amountText(name, amount))
-  const words = `${subject}: over the quota ${name} of namespace ${namespace}, which uses ${has} of ${most} and would need ${adds} more; use less, or ask the cluster's admin for skein namespace update ${namespace} --quota ${name}=…`
+  const spent =
+    reclaims(view) && quotas[name].reclaims === oldReleases ? ', even without its old releases (the last good release stays)' : ''
+  const words = `${subject}: over the quota ${name} of namespace ${namespace}, which uses ${has} of ${most} and would need ${adds} more${spent}; use less, or ask the cluster's admin for skein namespace update ${namespace} --quota ${name}=…`
   throw new SkeinError('ERR_SKEIN_OVER_QUOTA', words, { namespace, quota: name, limit, used, more, subject })
+}
+
+export function fitsQuota(view: View, namespace: string | undefined, name: QuotaName, more: number): boolean {
+  const limit = quotaOf(view, namespace, name)
+  return (
+    namespace === undefined || limit === undefined || more <= 0 || (quotas[name].used?.(view, namespace) ?? 0) + more <= limit
+  )
 }
 
 export function usageOf(view: View, namespace: string): Readonly<Record<QuotaName, QuotaUse>> {
   const entries = quotaNames.map((name) => {
-    const { unit, used } = quotas[name]
+    const { unit, used, reclaims: history } = quotas[name]
     const limit = quotaOf(view, namespace, name)
-    return [name, { unit, ...(used && { used: used(view, namespace) }), ...(limit !== undefined && { limit }) }]
+    return [
+      name,
+      {
+        unit,
+        ...(used && { used: used(view, namespace) }),
+        ...(limit !== undefined && { limit }),
+        ...(history && reclaims(view) && { reclaims: history }),
+      },
+    ]
   })
   return Object.fromEntries(entries) as Record<QuotaName, QuotaUse>
 }

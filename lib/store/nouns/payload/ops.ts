@@ -13,6 +13,7 @@ import { missing, refuseUsed } from '../../users.js'
 import { labelBytes } from '../namespace/demand.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { refuseOverQuota } from '../namespace/quotas.js'
+import { reclaimPayloads } from './reclaim.js'
 
 const named = { id: string, name: string, labels: record(string) }
 const optionals = { namespace: optional(string), note: optional(string) }
@@ -58,11 +59,12 @@ export const payloadOps = {
 }
 
 function newHead(
-  { tables, atMs, version }: Draft,
+  draft: Draft,
   kind: PayloadKind,
   { id, name, labels, namespace, note }: Pick<PayloadHead, 'id' | 'name' | 'labels' | 'namespace' | 'note'>,
   value: Uint8Array,
 ): PayloadHead {
+  const { tables, atMs, version } = draft
   checkNamespace(tables, namespace)
   if (tables.payload(kind, id) !== undefined)
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `${kind} id ${id} exists already`, { kind, name: id })
@@ -70,9 +72,10 @@ function newHead(
     const words = `${kind} ${name} exists already, and its value never changes; give the new value another name`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind, name })
   }
-  const subject = `${kind} ${name}`
+  const [subject, more] = [`${kind} ${name}`, value.length + labelBytes(labels)]
+  reclaimPayloads(draft, namespace, kind, more)
   refuseOverQuota(tables, namespace, `${kind}s`, { subject, more: 1 })
-  refuseOverQuota(tables, namespace, `${kind}Bytes`, { subject, more: value.length + labelBytes(labels) })
+  refuseOverQuota(tables, namespace, `${kind}Bytes`, { subject, more })
   return {
     id,
     name,

@@ -87,9 +87,9 @@ export const queueOps = {
   ),
 }
 
-function recordOf({ tables }: Draft, name: string, namespace: string | undefined) {
-  const found = tables.queues.record(keyIn(namespace, name))
-  if (found === undefined) admitQueue(tables, namespace, name)
+function recordOf(draft: Draft, name: string, namespace: string | undefined) {
+  const found = draft.tables.queues.record(keyIn(namespace, name))
+  if (found === undefined) admitQueue(draft, namespace, name)
   return found ?? emptyQueue(name, namespace)
 }
 

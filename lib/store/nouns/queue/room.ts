@@ -1,11 +1,12 @@
 /** Keeps the jobs within their limits. Completed jobs give way to new ones. Pure. */
 import { SkeinError } from '../../../base/errors.js'
 import { nameKey } from '../../../model/lease.js'
-import { jobsBytesMax, jobsMax, queuesMax } from '../../../model/queue.js'
+import { jobsBytesMax, jobsMax, type QueueRecord, queuesMax } from '../../../model/queue.js'
 import type { Draft } from '../../draft.js'
 import type { TallyView } from '../../tally.js'
 import type { View } from '../../view.js'
-import { quotaOf } from '../namespace/quotas.js'
+import { reclaims } from '../namespace/history.js'
+import { fitsQuota, quotaOf } from '../namespace/quotas.js'
 import { checkRoom, tenantsMax } from '../namespace/room.js'
 import { dropJob, writeQueue } from './moves.js'
 
@@ -13,6 +14,8 @@ export interface Amount {
   readonly jobs: number
   readonly bytes: number
 }
+
+const quotaOfUnit = { jobs: 'queueJobs', bytes: 'queueBytes' } as const
 
 const inAll = (tally: TallyView): number => tally.of(undefined) + tally.ofTenants
 
@@ -29,13 +32,40 @@ export function hasRoom(view: View, namespace: string | undefined, more: Amount)
   return more.jobs <= roomOf(view, namespace, 'queueJobs') && more.bytes <= roomOf(view, namespace, 'queueBytes')
 }
 
-/** Drops completed jobs of the namespace until `more` fits, or none is left. */
+/** Drops completed jobs until `more` fits, or none is left. Another namespace's go only at a limit that both share. */
 export function evict(draft: Draft, namespace: string | undefined, more: Amount): void {
   const { tables } = draft
-  if (hasRoom(tables, namespace, more)) return
+  const fits = (): boolean => hasRoom(tables, namespace, more)
+  if (fits()) return
+  const fitsOwn = (): boolean =>
+    (['jobs', 'bytes'] as const).every(
+      (unit) => tables.queues.use[unit].of(namespace) + more[unit] <= (quotaOf(tables, namespace, quotaOfUnit[unit]) ?? Infinity),
+    )
+  dropCompleted(draft, namespace, reclaims(tables) ? fitsOwn : fits)
+  if (!reclaims(tables) || !fitsOwn()) return
+  for (const unit of ['jobs', 'bytes'] as const) evictShared(draft, namespace, unit, more[unit])
+}
+
+/** The namespace with the most completed jobs, or bytes of them, gives way first. */
+function evictShared(draft: Draft, namespace: string | undefined, unit: keyof Amount, more: number): void {
+  const [{ tables }, quota] = [draft, quotaOfUnit[unit]]
+  const [used, completed] = [tables.queues.use[unit], tables.queues.completed[unit]]
+  const fits = (): boolean => more <= roomOf(tables, namespace, quota)
+  while (!fits()) {
+    const tenant = completed.largestTenant()
+    const isOfTenants = namespace !== undefined && used.ofTenants + more > tenantsMax[quota]
+    const giver = isOfTenants || completed.of(tenant) > completed.of(undefined) ? tenant : undefined
+    const before = completed.of(giver)
+    if (giver !== undefined || !isOfTenants) dropCompleted(draft, giver, fits)
+    if (completed.of(giver) === before) return
+  }
+}
+
+function dropCompleted(draft: Draft, namespace: string | undefined, isEnough: () => boolean): void {
+  const { tables } = draft
   for (const record of tables.queues.allIn(namespace)) {
     const key = nameKey(record)
-    const oldest = () => (hasRoom(tables, namespace, more) ? undefined : tables.queues.index(key).first('completed'))
+    const oldest = () => (isEnough() ? undefined : tables.queues.index(key).first('completed'))
     if (oldest() === undefined) continue
     for (let job = oldest(); job !== undefined; job = oldest()) dropJob(draft, job)
     writeQueue(draft, key, record)
@@ -59,10 +89,30 @@ export function makeRoom(draft: Draft, namespace: string | undefined, queue: str
 }
 
 /** Call this before a queue's first record is written. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
-export function admitQueue(view: View, namespace: string | undefined, queue: string): void {
+export function admitQueue(draft: Draft, namespace: string | undefined, queue: string): void {
+  const view = draft.tables
+  if (reclaims(view)) evictQueue(draft, namespace)
   if (namespace !== undefined)
     checkRoom(view, namespace, 'queues', view.queues.use.queues, { subject: `queue ${queue}`, more: 1 })
   if (view.queues.use.queues.of(namespace) < queuesMax) return
   const words = `queue ${queue}: a namespace has at most ${queuesMax} queues; purge unused ones, or use groups within one queue`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'queues', size: queuesMax + 1, limit: queuesMax })
+}
+
+/** A queue that has only completed jobs and no settings gives its place to a new queue. */
+function evictQueue(draft: Draft, namespace: string | undefined): void {
+  const { queues } = draft.tables
+  const isOwnLimit = !fitsQuota(draft.tables, namespace, 'queues', 1) || queues.use.queues.of(namespace) >= queuesMax
+  if (!isOwnLimit && (namespace === undefined || queues.use.queues.ofTenants < tenantsMax.queues)) return
+  const indexOf = (record: QueueRecord) => queues.index(nameKey(record))
+  const ageOf = (record: QueueRecord): number => indexOf(record).first('completed')?.atMs ?? 0
+  const [spent] = (isOwnLimit ? [...queues.allIn(namespace)] : [...queues.all()].filter((each) => each.namespace !== undefined))
+    .filter(
+      (each) =>
+        !each.isPaused && Object.keys(each.settings).length === 0 && indexOf(each).count('completed') === indexOf(each).size,
+    )
+    .sort((a, b) => queues.use.queues.of(b.namespace) - queues.use.queues.of(a.namespace) || ageOf(a) - ageOf(b))
+  if (spent === undefined) return
+  for (const job of indexOf(spent).slice('completed', Infinity)) dropJob(draft, job)
+  writeQueue(draft, nameKey(spent), spent)
 }

@@ -19,6 +19,7 @@ export class QueueTables {
   /** The active jobs of each lease, by turn. */
   readonly #held = new Map<string, { count: number; readonly turns: Map<string, Set<JobRecord>> }>()
   readonly #use = { queues: new Tally(), jobs: new Tally(), bytes: new Tally() }
+  readonly #completed = { jobs: new Tally(), bytes: new Tally() }
   readonly #observers = new Set<QueueObserver>()
 
   readonly tables = {
@@ -46,6 +47,10 @@ export class QueueTables {
   /** Running sums for each namespace. */
   get use(): Readonly<Record<'queues' | 'jobs' | 'bytes', TallyView>> {
     return this.#use
+  }
+  /** The part of `use` that can give way. */
+  get completed(): Readonly<Record<'jobs' | 'bytes', TallyView>> {
+    return this.#completed
   }
   /** @param key `keyIn(namespace, name)` */
   record(key: string): QueueRecord | undefined {
@@ -91,13 +96,17 @@ export class QueueTables {
 
   #putJob(queue: string, id: string, job: JobRecord | undefined): void {
     const index = this.#indexes.get(queue) ?? new JobIndex(queue)
-    const [was, { size, sizeBytes }] = [index.get(id), index]
+    const [was, { size, sizeBytes, completedBytes }] = [index.get(id), index]
     index.put(id, was, job)
     if (index.size === 0) this.#indexes.delete(queue)
     else if (size === 0) this.#indexes.set(queue, index)
     const namespace = queue.startsWith('\x01') ? queue.slice(1, queue.indexOf('\x01', 1)) : undefined
     this.#use.jobs.add(namespace, index.size - size)
     this.#use.bytes.add(namespace, index.sizeBytes - sizeBytes)
+    if (was?.state === 'completed' || job?.state === 'completed') {
+      this.#completed.jobs.add(namespace, Number(job?.state === 'completed') - Number(was?.state === 'completed'))
+      this.#completed.bytes.add(namespace, index.completedBytes - completedBytes)
+    }
     if (was !== undefined) this.#hold(was, -1)
     if (job !== undefined) this.#hold(job, 1)
     for (const observer of this.#observers) observer(queue, id, job)

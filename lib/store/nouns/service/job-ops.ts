@@ -4,8 +4,8 @@ import { type RunRecord, runStates, runsKept } from '../../../model/job-run.js'
 import type { Service } from '../../../model/service.js'
 import { integer, natural, number, object, oneOf, optional, string } from '../../../wire/decode.js'
 import { type OpsOf, operation } from '../../operation.js'
+import { forgetSpecIfUnused } from './forget-spec.js'
 import { specKey } from './keys.js'
-import { forgetSpecIfUnused } from './ops.js'
 
 /** An operation on a run is skipped unless the job is at `specVersion`, so none takes effect twice. */
 export const jobOps = {

@@ -22,6 +22,7 @@ import { useBlobs } from '../blob/ops.js'
 import { admitService, behindWall } from '../namespace/admit.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { countAfterWrite, withCount, withReplicas } from './autoscale.js'
+import { forgetSpecIfUnused } from './forget-spec.js'
 import { unpackSpec } from './forms.js'
 import { slotKey, specKey } from './keys.js'
 import { claimPorts } from './published-ports.js'
@@ -246,15 +247,6 @@ function retireService(draft: Draft, { id }: { readonly id: string }): void {
 /** Deletes the specs that only this outdated record referred to. */
 function forgetSpecsOf(draft: Draft, was: Service): void {
   for (const { specVersion } of [was, ...(was.kept ?? [])]) forgetSpecIfUnused(draft, was.id, specVersion)
-}
-
-/** A spec version is kept while it is the service's current version, a rollback may restore it, or a task refers to it. */
-export function forgetSpecIfUnused(draft: Draft, service: string, specVersion: number): void {
-  const { tables } = draft
-  if (tables.service(service)?.specVersion === specVersion || tables.taskCountOfSpec(service, specVersion) > 0) return
-  if (tables.service(service)?.kept?.some((kept) => kept.specVersion === specVersion)) return
-  if (tables.spec(service, specVersion) === undefined) return
-  draft.write({ kind: 'spec', key: specKey(service, specVersion), record: undefined })
 }
 
 /** The generations of slots are kept until service and tasks are gone. */
