@@ -62,9 +62,11 @@ export type {
   EarlierData,
   Namespace,
   NamespaceChange,
+  NamespaceContent,
   NamespaceDetail,
   NamespaceSpec,
   Namespaces,
+  PurgeOptions,
   SizedPayload,
 } from './contract/namespaces.js'
 export type { Endpoint, EndpointChange, EndpointFilter, Endpoints, Network, NetworkSpec, Networks } from './contract/networks.js'

@@ -7,12 +7,11 @@ const stack = 'app'
 const labels = { 'paas.tenant': 'true' }
 const bodyBytesMax = 256 * 1024
 const tenantsMax = 100
-const leaving = { 'paas.leaving': 'true' }
 
 /** What each tenant gets. Host paths, processes, devices and published ports stay closed, because nothing here opens them. */
 export const smallPlan = {
   quota: { tasks: 10, limitCpus: 4, limitMemoryBytes: 2 * 1024 ** 3 },
-  defaults: { limitCpus: 0.5, limitMemoryBytes: 256 * 1024 ** 2 },
+  defaults: { limitCpus: 0.5, limitMemoryBytes: 256 * 1024 ** 2, limitPids: 256 },
 }
 
 /** The errors that are the tenant's to read. Any other error may name the cluster's addresses, so it goes to the log. */
@@ -44,9 +43,8 @@ class Refusal extends Error {
  * @param url The access key of a cluster's admin.
  * @param domain Tenants get `NAME.domain`. Point `*.domain` at the nodes.
  * @param leaveWithinMs How long a tenant that leaves waits for the answer.
- * @param sweepEveryMs How often unfinished removals are tried again.
  */
-export async function createPlatform(url, { domain, plan = smallPlan, leaveWithinMs = 20_000, sweepEveryMs = 30_000 }) {
+export async function createPlatform(url, { domain, plan = smallPlan, leaveWithinMs = 20_000 }) {
   const admin = await connect(url)
   const managers = url.slice(url.lastIndexOf('@') + 1)
 
@@ -95,43 +93,14 @@ export async function createPlatform(url, { domain, plan = smallPlan, leaveWithi
     return { lines }
   }
 
-  /** Tasks on a node that is down keep their namespace. The label lets `sweep` finish later, also after a restart. */
+  /** A node that is down delays the removal. The cluster finishes it by itself. */
   async function leave({ name }) {
-    await admin.namespaces.update(name, { labels: leaving })
-    for (const endMs = Date.now() + leaveWithinMs; Date.now() < endMs; await sleep(200))
-      if (await tryToRemove(name)) return { removed: name }
-    return { leaving: name }
-  }
-
-  /** Waits for nothing, and can be repeated. A token also works against the cluster, so there may be more than the stack. */
-  async function tryToRemove(name) {
-    const tenant = admin.namespace(name)
-    const all = async (kind) => (await tenant[kind].list()).items
-    try {
-      // Another sweep may have finished, and a new tenant may have the name.
-      if ((await admin.namespaces.list({ labels: leaving })).items.every((each) => each.name !== name)) return true
-      for (const key of await all('access')) if (key.namespace === name) await tenant.access.revoke(key.id)
-      for (const { id } of await all('services')) await tenant.services.remove(id)
-      if ((await all('tasks')).length > 0) return false
-      for (const kind of ['secrets', 'configs', 'networks', 'machines', 'images'])
-        for (const each of await all(kind))
-          if (kind !== 'networks' || each.name !== 'default') await tenant[kind].remove(each.name)
-      // `force` gives up the data on a node that is down or gone.
-      for (const each of await all('volumes')) await tenant.volumes.remove(each.name, { force: true })
-      for (const { registry } of await all('registries')) await tenant.registries.logout(registry)
-      await tenant.duties.evict()
-      for await (const { key } of tenant.kv.list('')) await tenant.kv.delete(key)
-      await admin.namespaces.remove(name)
-      return true
-    } catch (error) {
-      // Something is still in use, or another sweep was faster.
-      if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return false
-      throw error
+    await admin.namespaces.remove(name, { purge: true, wait: false })
+    for (const endMs = Date.now() + leaveWithinMs; Date.now() < endMs; await sleep(200)) {
+      const { items } = await admin.namespaces.list({ labels })
+      if (!items.some((each) => each.name === name && each.isPurging)) return { removed: name }
     }
-  }
-
-  async function sweep() {
-    for (const { name } of (await admin.namespaces.list({ labels: leaving })).items) await tryToRemove(name).catch(console.error)
+    return { leaving: name }
   }
 
   async function answer(request, signal) {
@@ -154,11 +123,7 @@ export async function createPlatform(url, { domain, plan = smallPlan, leaveWithi
     response.writeHead(status, { 'content-type': 'application/json', 'x-content-type-options': 'nosniff' })
     response.end(`${JSON.stringify(body)}\n`)
   })
-  const sweeper = setInterval(() => sweep().catch(console.error), sweepEveryMs)
-  return server.once('close', () => {
-    clearInterval(sweeper)
-    admin.stop()
-  })
+  return server.once('close', () => admin.stop())
 }
 
 async function textOf(request) {

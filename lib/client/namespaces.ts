@@ -3,10 +3,12 @@ import type { ControlCaller, Params } from '../contract/control.js'
 import type { Namespaces } from '../contract/namespaces.js'
 import { allNamespaces, namespaceForm, namespaceWords } from '../model/namespace.js'
 import { type Calls, filterOf, shownKeys } from './calls.js'
+import { removalsOver } from './purge.js'
 
 const settingKeys = ['labels', 'quota', 'defaults', 'allow', 'hosts', 'ports', 'priorityMax', 'weight']
 
-export function namespacesOver({ call }: Calls): Namespaces {
+export function namespacesOver(calls: Calls): Namespaces {
+  const { call } = calls
   return {
     async create(spec, o) {
       refuseUnknown('namespaces.create', spec, ['name', 'adopt', ...settingKeys], shownKeys)
@@ -21,7 +23,7 @@ export function namespacesOver({ call }: Calls): Namespaces {
       return await call('namespaces.update', { name, labels, settings, ...(version !== undefined && { version }) }, o)
     },
     check: async (change, o) => (await call('namespaces.check', change as Params<'namespaces.check'>, o)).items,
-    remove: async (name, o) => void (await call('namespaces.remove', { name }, o)),
+    ...removalsOver(calls),
   }
 }
 

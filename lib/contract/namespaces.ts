@@ -17,6 +17,8 @@ export interface Namespace extends Meta, NamespaceSettings {
   readonly name: string
   /** Your own notes, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
+  /** A purge has begun. The namespace takes nothing new, and goes once it is empty. */
+  readonly isPurging?: true
 }
 
 export interface NamespaceDetail extends Namespace {
@@ -88,6 +90,23 @@ export interface ClosedSetting {
   readonly why: string
 }
 
+/** The objects of one sort that a namespace holds. */
+export interface NamespaceContent {
+  /** In words, such as `services` or `copies of volumes`. */
+  readonly sort: string
+  /** How many there are. */
+  readonly count: number
+  /** The first 100 names. */
+  readonly names: readonly string[]
+}
+
+export interface PurgeOptions extends Call {
+  /** Also removes all that the namespace holds, including the data in its volumes and their copies. */
+  readonly purge: boolean
+  /** Returns when the namespace is gone. Without `deadlineMs`, the wait ends after five minutes. Default true. */
+  readonly wait?: boolean | undefined
+}
+
 export interface Namespaces {
   /**
    * Creates a namespace, with a network `default` of its own.
@@ -109,6 +128,13 @@ export interface Namespaces {
    * @throws ERR_SKEIN_OVER_QUOTA if the wall refuses nothing, but the change would exceed a quota; ERR_SKEIN_INVALID_SPEC
    */
   check(change: CheckedChange, o?: Call): Promise<readonly ClosedSetting[]>
+  /** Lists what a purge would remove. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION for `default` */
+  contents(name: string, o?: Call): Promise<readonly NamespaceContent[]>
+  /**
+   * Purges a namespace, and resolves with what goes. The leader finishes a purge whatever becomes of the caller.
+   * @throws ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION for `default`, ERR_SKEIN_TIMEOUT with what is left at the deadline
+   */
+  remove(name: string, o: PurgeOptions): Promise<readonly NamespaceContent[]>
   /** Removes an empty namespace. @throws ERR_SKEIN_PRECONDITION with what the namespace still holds, and for `default` */
   remove(name: string, o?: Call): Promise<void>
 }
@@ -177,6 +203,25 @@ export const namespaceVerbs = {
     access: 'operators',
     keyRole: 'deployer',
     level: 5,
+  }),
+  'namespaces.contents': verb({
+    params: byName,
+    result: returns<readonly NamespaceContent[]>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: 6,
+  }),
+  /** Answers with what goes. A retry with the same request id lists nothing. */
+  'namespaces.purge': verb({
+    params: byName,
+    result: returns<readonly NamespaceContent[]>(),
+    effect: 'write',
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    auditedIn: 'name',
+    level: 6,
   }),
   'namespaces.remove': verb({
     params: byName,

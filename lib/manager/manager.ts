@@ -53,6 +53,7 @@ import { type ReplaceWorld, replaceLost } from './members/replace-lost.js'
 import { RoleKeeper } from './members/role-keeper.js'
 import { VoterKeeper } from './members/voter-keeper.js'
 import { voterFloor } from './members/votes.js'
+import { PurgeKeeper } from './namespaces/purge-keeper.js'
 import type { Founding, ManagerOptions } from './options.js'
 import { Lookout } from './problems/lookout.js'
 import { QueueKeeper } from './queues/queue-keeper.js'
@@ -538,6 +539,7 @@ export class Manager {
       new VolumeKeeper(this.store, clock, this.#engines),
       new DiskKeeper({ store: this.store, clock, logger, engines: this.#engines }),
       new TransferKeeper({ store: this.store, clock, logger, engines: this.#engines, askTask: this.#o.askTask }),
+      new PurgeKeeper({ store: this.store, control: this.control, clock, logger }),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),

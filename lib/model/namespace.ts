@@ -29,6 +29,8 @@ export interface Namespace extends NamespaceSettings {
   readonly createdAtMs: number
   readonly updatedAtMs: number
   readonly version: number
+  /** The leader removes what the namespace holds, and then the namespace. From level 6. */
+  readonly isPurging?: true
 }
 
 export function namespaceOf({ namespace }: { readonly namespace?: string | undefined }): string {

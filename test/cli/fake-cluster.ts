@@ -213,6 +213,7 @@ function plainCalls(state: FakeState): PlainCalls {
     access: { create: needsPeers, list: needsPeers, self: needsPeers, revoke: needsPeers },
     audit: needsPeers,
     namespaces: {
+      contents: tooOld,
       check: async () => tooOld(),
       create: needsPeers,
       get: needsPeers,

@@ -14,7 +14,7 @@ t.test('a tenant signs up, deploys, reads its logs and leaves, and reaches nothi
   const { key } = await peer.access.create({ name: 'paas', role: 'admin' })
   // Processes stand in for containers, so that the test needs no engine.
   const plan = { ...smallPlan, allow: ['all'] }
-  const server: Server = await createPlatform(key, { domain: 'paas.test', plan, leaveWithinMs: 0, sweepEveryMs: 100 })
+  const server: Server = await createPlatform(key, { domain: 'paas.test', plan, leaveWithinMs: 0 })
   t.teardown(() => void server.close().closeAllConnections())
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const ask = async (method: string, path: string, token = '', body?: string) => {

@@ -1,6 +1,8 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { memory } from '../../base/size-text.js'
+import { contentLine } from '../../client/purge.js'
 import { parseMemoryBytes } from '../../compose/memory.js'
+import { invalidOption } from '../../contract/call-options.js'
 import type { Namespace, NamespaceDetail } from '../../contract/namespaces.js'
 import { listOf } from '../../model/host-measures.js'
 import type { ResourceDefaults, SettingsChange } from '../../model/namespace-settings.js'
@@ -54,7 +56,11 @@ export function addNamespaceCommands(program: Command, act: Act): void {
   for (const { flag, value, words } of Object.values(lists))
     updating.option(`--${flag}-add <${value}>`, words, items).option(`--${flag}-rm <${value}>`, 'take that back', items)
   addAmounts(updating).action(act(update))
-  add('rm <name...>', 'remove empty namespaces').action(act(remove))
+  add('rm <name...>', 'remove namespaces, which must be empty without --purge')
+    .option('--purge', 'also remove all that they hold, including the data in their volumes')
+    .option('--plan', 'with --purge: list what would go, and change nothing')
+    .option('-d, --detach', 'with --purge: return once the leader has begun')
+    .action(act(remove))
 }
 
 function addAmounts(command: Command): Command {
@@ -156,7 +162,7 @@ async function update(session: Session, name: string, flags: Flags): Promise<Exi
 async function list(session: Session): Promise<ExitCode> {
   const namespaces = await (await session.cluster()).namespaces.list({}, session.call)
   const columns: readonly Column<Namespace>[] = [
-    { head: 'NAME', text: ({ name }) => name },
+    { head: 'NAME', text: ({ name, isPurging }) => (isPurging ? `${name} (being removed)` : name) },
     { head: 'CPUS', text: ({ quota }) => String(quota?.cpus ?? '') },
     { head: 'MEMORY', text: ({ quota }) => (quota?.memoryBytes === undefined ? '' : memory(quota.memoryBytes)) },
     { head: 'HOSTS', text: ({ hosts = [] }) => hosts.join(',') },
@@ -184,13 +190,19 @@ function settingLines({
   defaults = {},
   priorityMax = 0,
   weight = 1,
+  isPurging,
 }: NamespaceDetail): string[] {
   const shown = defaultFlags.flatMap(({ flag, field }) => {
     const amount = defaults[field]
     return amount === undefined ? [] : `${flag.replace('default-', '')} ${field.endsWith('Bytes') ? memory(amount) : amount}`
   })
   const walled = { allowed: allow, hosts, ports, defaults: shown, 'priority-max': [priorityMax], weight: [weight] }
-  const rows = { name: [name], labels: labelTexts(labels), ...(name === 'default' ? { allowed: ['everything'] } : walled) }
+  const rows = {
+    name: [name],
+    ...(isPurging && { state: ['being removed'] }),
+    labels: labelTexts(labels),
+    ...(name === 'default' ? { allowed: ['everything'] } : walled),
+  }
   return Object.entries(rows).map(([head, values = []]) => `${head.padEnd(14)}${values.join(', ') || 'none'}`)
 }
 
@@ -209,7 +221,23 @@ function usageLines({ usage }: NamespaceDetail): string[] {
   )
 }
 
-async function remove(session: Session, names: readonly string[]): Promise<ExitCode> {
+async function remove(session: Session, names: readonly string[], { purge, plan, detach }: Flags): Promise<ExitCode> {
+  if (plan && !purge) throw invalidOption('plan', '--plan lists what a purge would remove; add --purge', undefined)
   const { namespaces } = await session.cluster()
-  return removeEach(session, names, (name) => namespaces.remove(name, session.call))
+  if (!purge) return removeEach(session, names, (name) => namespaces.remove(name, session.call))
+  // All names are looked up first, so that a typo removes nothing.
+  const all = await Promise.all(
+    [...new Set(names)].map(async (name) => ({ name, contents: await namespaces.contents(name, session.call) })),
+  )
+  const linesWith = (words: string) =>
+    all.flatMap(({ name, contents }) => [
+      `${name} ${words}${contents.length > 0 ? ', with:' : ''}`,
+      ...contents.map((each) => `  ${contentLine(each)}`),
+    ])
+  if (plan) session.output.value({ namespaces: all }, linesWith('would be removed'), names)
+  else {
+    await Promise.all(all.map(({ name }) => namespaces.remove(name, { ...session.call, purge: true, wait: !detach })))
+    session.output.value({ removed: names, namespaces: all }, linesWith(detach ? 'is being removed' : 'is removed'), names)
+  }
+  return exitCodes.done
 }

@@ -3,6 +3,7 @@
 import type { AnyVerb } from '../../contract/control.js'
 import { checkHosts } from '../engines/check-hosts.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
+import { purgeHandlers } from '../namespaces/purge-handlers.js'
 import { accessHandlers } from './access.js'
 import { auditHandlers } from './audit.js'
 import { backup } from './backup.js'
@@ -96,6 +97,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...volumeHandlers(world, { submit, once }),
     ...namespaceHandlers(view, { submit, once }, (name) => refuseUnboundVolumes(world, name), world.engines),
     ...networkHandlers({ view, submit, once }),
+    ...purgeHandlers(view, { submit, once }, volumeHandlers(world, { submit, once })),
     ...kvHandlers(store, { submit, once }),
     ...machineHandlers(world, { submit, once }),
     watch: (params, context) => watch(world, params, context),

@@ -23,7 +23,7 @@ export function namespaceHandlers(
   { submit, once }: Writer,
   refuseUnboundVolumes: (namespace: string) => Promise<void>,
   engines: Engines,
-): Handlers<keyof typeof namespaceVerbs> {
+): Handlers<Exclude<keyof typeof namespaceVerbs, PurgeVerb>> {
   const recordOf = (name: string): NamespaceRecord =>
     name === defaultNamespace ? defaultOf(view()) : findNamespace(view(), name)
   const shown = (name: string): NamespaceDetail => ({ ...present(recordOf(name)), usage: usageOf(view(), name) })
@@ -82,6 +82,8 @@ export function namespaceHandlers(
   }
 }
 
+export type PurgeVerb = 'namespaces.contents' | 'namespaces.purge'
+
 function defaultOf(view: View): NamespaceRecord {
   const atMs = view.cluster?.createdAtMs ?? 0
   return { id: defaultNamespace, name: defaultNamespace, labels: {}, createdAtMs: atMs, updatedAtMs: atMs, version: 0 }
@@ -91,7 +93,7 @@ function present({ createdAtMs, updatedAtMs, ...rest }: NamespaceRecord): Namesp
   return { ...rest, createdAt: new Date(createdAtMs), updatedAt: new Date(updatedAtMs) }
 }
 
-function refuseDefault(name: string, done: 'changed' | 'removed'): void {
+export function refuseDefault(name: string, done: 'changed' | 'removed'): void {
   if (name !== defaultNamespace) return
   const words = `namespace default cannot be ${done}: it has no wall and no quota, and holds all that names no namespace`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is the default' })

@@ -13,7 +13,9 @@ export function operationInNamespace<S extends Shape>(
     ...traits,
     read: object({ ...(fields as Shape), namespace: optional(string) }) as Reader<FieldsOf<S> & InNamespace>,
     apply(draft, op) {
-      checkNamespace(draft.tables, op.namespace)
+      // The leader empties a namespace that takes nothing new.
+      if (draft.by !== 'leader' || !draft.tables.namespace(op.namespace ?? '')?.isPurging)
+        checkNamespace(draft.tables, op.namespace)
       apply(draft, op)
     },
     needs: needOfNamespace,

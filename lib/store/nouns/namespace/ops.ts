@@ -31,7 +31,8 @@ export const namespaceOps = {
       const { id, name } = op
       const { tables, atMs, version } = draft
       if (name === defaultNamespace || tables.namespace(name) !== undefined || tables.network(id) !== undefined) {
-        const words = `namespace ${name} exists already; use it, or choose another name`
+        const state = tables.namespace(name)?.isPurging ? 'is still being removed; wait for that' : 'exists already; use it'
+        const words = `namespace ${name} ${state}, or choose another name`
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'namespace', name })
       }
       if (tables.namespaceCount() >= namespacesMax) {
@@ -59,6 +60,17 @@ export const namespaceOps = {
     },
     needOfSettings,
   ),
+  /** Revokes the namespace's keys, and closes it to new objects. `manager/namespaces/purge-keeper` does the rest. */
+  'namespace.purge': operation({ level: 6, fields: { name: string } }, (draft, { name }) => {
+    const was = findNamespace(draft.tables, name)
+    if (was.isPurging) return
+    for (const key of [...draft.tables.accessKeysIn(name)]) revokeKey(draft, key)
+    draft.write({
+      kind: 'namespace',
+      key: name,
+      record: { ...was, isPurging: true, updatedAtMs: draft.atMs, version: draft.version },
+    })
+  }),
   /** Refused while the namespace holds anything. A later namespace of the same name must inherit nothing. */
   'namespace.remove': operation({ level: 5, fields: { name: string } }, (draft, { name }) => {
     const { id } = findNamespace(draft.tables, name)

@@ -24,7 +24,9 @@ export function findNamespace(view: Pick<View, 'namespace'>, name: string): Name
 
 /** Every operation that creates something checks this, because the namespace may have been removed since the call began. */
 export function checkNamespace(view: Pick<View, 'namespace'>, namespace: string | undefined): void {
-  if (namespace !== undefined && namespace !== defaultNamespace) findNamespace(view, namespace)
+  if (namespace === undefined || namespace === defaultNamespace || !findNamespace(view, namespace).isPurging) return
+  const words = `namespace ${namespace} is being removed, and takes nothing new`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'namespace', ref: namespace })
 }
 
 /** What acts for the namespace in an engine. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
@@ -47,7 +49,7 @@ export function needOfNamespace({ namespace }: InNamespace): Need | undefined {
 export const stillStopping = 'removed services whose tasks still stop'
 
 /** The names of what keeps a namespace from being removed, by sort. Each noun that belongs to namespaces has a line. */
-export function contentsOf(view: View, namespace: string): Readonly<Record<string, readonly string[]>> {
+export function contentsOf(view: View, namespace: string) {
   const names = (records: Iterable<{ readonly name: string }>) => Array.from(records, ({ name }) => name)
   return {
     services: Array.from(view.servicesIn(namespace), ({ spec }) => spec.name),
@@ -67,7 +69,7 @@ export function contentsOf(view: View, namespace: string): Readonly<Record<strin
     'locks and duties': [...new Set(names(view.leases.claimsIn(namespace)))],
     queues: names([...view.queues.allIn(namespace)].filter((queue) => view.queues.index(nameKey(queue)).size > 0)),
     'state machines': names(view.machines.allIn(namespace)).map(plainName),
-  }
+  } satisfies Readonly<Record<string, readonly string[]>>
 }
 
 /** A removed service, with a node that it waits for. A node that is down comes first. */
