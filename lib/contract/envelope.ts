@@ -28,7 +28,14 @@ export const callEnvelopeSchema = v.object({
   /** If true, the receiver must execute or refuse the call. A call is forwarded at most once. */
   forwarded: v.boolean(),
   namespace,
-  deploy: v.optional(v.object({ stack: shortText, place: count, release: v.optional(shortText) })),
+  deploy: v.optional(
+    v.object({
+      stack: shortText,
+      place: count,
+      release: v.optional(shortText),
+      handover: v.optional(v.pipe(v.array(shortText), v.maxLength(1_000))),
+    }),
+  ),
   ...vouched,
 })
 

@@ -555,7 +555,7 @@ export class Manager {
       this.store.onChange((changes) => {
         if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
       }),
-      this.store.onWrite(['transfer', 'spare', 'volume'], listener),
+      this.store.onWrite(['stackFence', 'transfer', 'spare', 'volume'], listener),
       canaries.onChange(listener),
     ]
     return () => {

@@ -99,6 +99,8 @@ export interface DeployFence {
   readonly place: number
   /** The id of the deploy's release. A write without it changes no spec, and overtakes nobody. */
   readonly release?: string | undefined
+  /** The names of a service that this write stops, and of its successors. They keep the room that they have. */
+  readonly handover?: readonly string[] | undefined
 }
 
 /** The replicated record of the latest deploy of a stack that has written, or has succeeded unchanged. Earlier deploys are overtaken. */
@@ -111,4 +113,17 @@ export interface StackFence extends InNamespace {
   /** The place of the last deploy that wrote, and the version of that write. Both are 0 before the first write. */
   readonly writer: number
   readonly version: number
+  readonly room?: HandoverRoom
+}
+
+/** What the tasks on one node reserve: `cpuNanos`, `memoryBytes`, and `generic KIND`. */
+export type Amounts = Readonly<Record<string, number>>
+
+/** The room of services that a deploy has stopped for their successors. No other service gets it until a deploy succeeds. */
+export interface HandoverRoom {
+  /** The names of the stopped services and of their successors. */
+  readonly services: readonly string[]
+  /** By the id of the node. */
+  readonly nodes: Readonly<Record<string, Amounts>>
+  readonly untilMs: number
 }

@@ -278,8 +278,8 @@ function isRefusal(outcome: unknown): outcome is { readonly ok: false; readonly 
 }
 
 function* reporting(steps: ReturnType<typeof placementSteps>, reports: Map<string, PlacementReport>): Generator<PlanStep, void> {
-  for (const { ops, report } of steps) {
+  for (const { ops, report, wakeAtMs } of steps) {
     if (report !== undefined) reports.set(report.group, report)
-    yield { ops, wakeAtMs: undefined }
+    yield { ops, wakeAtMs }
   }
 }

@@ -6,6 +6,7 @@ import { softwareOf } from '../model/level.js'
 import { namespaceOf } from '../model/namespace.js'
 import type { Node } from '../model/node.js'
 import { claimsOfTask, collide, type PortClaim } from '../model/port.js'
+import type { Amounts } from '../model/release.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import { levelOfTask } from '../model/task-level.js'
 import type { Share } from '../store/nouns/task/census.js'
@@ -110,6 +111,15 @@ export class NodeTable {
     this.ofService[row]! += count
     const key = this.hasAffinities ? affinityKeyOf(spec.task.namespace, spec.name) : ''
     if (this.#affinities.has(key)) this.#planned.set(key, (this.#planned.get(key) ?? new Set<string>()).add(this.nodes[row]!.id))
+  }
+
+  /** Takes room from a node without a task, or with -1 gives it back. */
+  withhold(node: string, { cpuNanos = 0, memoryBytes = 0, ...kinds }: Amounts, sign: 1 | -1): void {
+    const row = this.row(node)
+    if (row === undefined) return
+    this.freeCpuNanos[row]! -= sign * cpuNanos
+    this.freeMemoryBytes[row]! -= sign * memoryBytes
+    for (const [key, amount] of Object.entries(kinds)) this.#takeGeneric(row, { [key.slice('generic '.length)]: amount }, sign)
   }
 
   /** False if no service has `placement.with` or `placement.apartFrom`. */

@@ -13,6 +13,7 @@ import { explain, type PlacementReport } from './explain.js'
 import { FairQueue, priorityOf } from './fair-queue.js'
 import { Filters } from './filters.js'
 import { awaitsPlacement, countsForSpread, type Group, groupKeyOf, isHomeless, specReader } from './groups.js'
+import { Handovers } from './handover.js'
 import { NodeTable, status } from './node-table.js'
 import { pendingGroups } from './pending.js'
 import { placePinned } from './pinned.js'
@@ -92,7 +93,9 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
     if (replacing.length > 0) first.push({ ...group, tasks: replacing })
     if (homeless.length > 0) then.push({ ...group, tasks: homeless })
   }
-  const placer = new VolumePlacer(view, (group) => place(table, group, view, nowMs))
+  const handovers = new Handovers(view, table, nowMs)
+  if (handovers.endsAtMs !== undefined) yield { ...nothing, wakeAtMs: handovers.endsAtMs }
+  const placer = new VolumePlacer(view, (group) => handovers.lend(group.spec, () => place(table, group, view, nowMs)))
   /** The tasks per node of services that get another turn. The view may not show this pass's assignments yet. */
   const counts = new Map<string, Int32Array>()
   const isFair = view.namespaceCount() > 0 || then.some((group) => priorityOf(view, group) !== 0)

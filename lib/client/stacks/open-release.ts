@@ -41,7 +41,7 @@ export class OpenRelease {
   }
 
   /** The options for a write. @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a later deploy or a removal has taken over */
-  async claim(call = this.#flow.call): Promise<Call> {
+  async claim(call = this.#flow.call, handover?: readonly string[]): Promise<Call> {
     const [{ cluster, clock }, { place }] = [this.#flow, this.#attempt]
     if (this.#ref !== undefined && (this.#stage !== 'writing' || clock.now() >= this.#claimedAtMs + claimMs / 3)) {
       const askedAtMs = clock.now()
@@ -51,13 +51,18 @@ export class OpenRelease {
       this.#claimedAtMs = askedAtMs
       this.#stage = 'writing'
     }
-    return this.fenced(call)
+    return this.fenced(call, handover)
   }
 
   /** The options for a write that keeps no other deploy waiting. */
-  fenced(call: Call): Call {
+  fenced(call: Call, handover?: readonly string[]): Call {
     const { stack, place } = this.#attempt
-    return withFence(call, place === undefined ? undefined : { stack, place, ...(this.#ref && { release: this.#ref.id }) })
+    return withFence(
+      call,
+      place === undefined
+        ? undefined
+        : { stack, place, ...(this.#ref && { release: this.#ref.id }), ...(handover && { handover }) },
+    )
   }
 
   /** The options for a write that changes no spec. It is refused once the deploy is overtaken, but overtakes nobody. */

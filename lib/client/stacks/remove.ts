@@ -80,7 +80,7 @@ async function remainsOf(
 export async function removeInOrder(
   flow: Workflow,
   services: readonly Service[],
-  { wait, claim }: { readonly wait: boolean; readonly claim?: () => Promise<Call> },
+  { wait, claim }: { readonly wait: boolean; readonly claim?: (name: string) => Promise<Call> },
   onRemoved: (name: string) => void,
 ): Promise<readonly GoalOutcome[]> {
   const ended: GoalOutcome[] = []
@@ -91,7 +91,7 @@ export async function removeInOrder(
     const wave = free.length > 0 ? free : left
     left = left.filter((service) => !wave.includes(service))
     for (const { id, name } of wave) {
-      await flow.cluster.services.remove(id, claim ? await claim() : flow.call)
+      await flow.cluster.services.remove(id, claim ? await claim(name) : flow.call)
       onRemoved(name)
     }
     if (!wait && left.length === 0) break

@@ -161,6 +161,12 @@ export class ServiceWriter {
     for (const { name, spec } of givers) await this.#put(yielding(spec, this.#wantedBesides(name)))
   }
 
+  /** The options for a write of this service. */
+  #claim(name: string): Promise<Call> {
+    const stopped = this.#stopped.find((service) => service.name === name)
+    return this.#record.release.claim(this.#flow.call, stopped && [name, ...this.#successorsOf(stopped)])
+  }
+
   /** A later deploy with the same spec retries the service itself. */
   async #retry({ spec }: Service): Promise<void> {
     await this.#put(spec).catch((error: unknown) => {
@@ -169,7 +175,7 @@ export class ServiceWriter {
   }
 
   async #put(spec: ServiceSpec, takeFrom?: readonly string[]): Promise<Service> {
-    const call = await this.#record.release.claim()
+    const call = await this.#claim(spec.name)
     const { services } = this.#flow.cluster
     const current = this.#current.get(spec.name)
     let written = await (current
@@ -192,7 +198,7 @@ export class ServiceWriter {
 
   async #remove(services: readonly Service[], o: { readonly wait: boolean }): Promise<readonly GoalOutcome[]> {
     const left = services.filter(({ name }) => this.#current.has(name))
-    const claim = () => this.#record.release.claim()
+    const claim = (name: string) => this.#claim(name)
     return await removeInOrder(this.#flow, left, { ...o, claim }, (name) => this.#record.add('service', 'remove', name))
   }
 

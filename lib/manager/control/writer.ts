@@ -38,7 +38,7 @@ export function callerName(view: View, { principal: { name = '' } }: CallContext
 
 function fenced(view: View, ops: readonly Op[], context: CallContext): readonly Op[] {
   if (context.deploy === undefined) return ops
-  const { stack, place, release } = context.deploy
+  const { stack, place, release, handover } = context.deploy
   const of = { stack, ...inNamespace(context.namespace), ...(release !== undefined && { release }) }
-  return [{ op: 'deploy.write', ...of, place, by: callerName(view, context) }, ...ops]
+  return [{ op: 'deploy.write', ...of, ...(handover && { handover }), place, by: callerName(view, context) }, ...ops]
 }

@@ -3,12 +3,13 @@
 import { SkeinError } from '../../../base/errors.js'
 import { levelOf } from '../../../model/level.js'
 import { inNamespace } from '../../../model/namespace.js'
-import { fencesLevel, type StackFence } from '../../../model/release.js'
-import { natural, optional, string } from '../../../wire/decode.js'
+import { fencesLevel, type HandoverRoom, type StackFence } from '../../../model/release.js'
+import { array, natural, optional, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { checkNamespace } from '../namespace/queries.js'
+import { roomAfter } from './handover-room.js'
 import { type OfStack, prefixOf } from './rows.js'
 
 type Deploy = OfStack & { readonly place: number }
@@ -21,19 +22,22 @@ export const fenceOps = {
   /** The command's version is the deploy's place. Nothing is stored, so a deploy that dies holds nobody up. */
   'deploy.enter': operation({ level: 6, fields: {} }, () => undefined),
   /** Precedes the operations of each write of a deploy. */
-  'deploy.write': operation({ level: 6, fields: { ...ofDeploy, release: optional(string) } }, (draft, op) => {
-    refuseOvertaken(draft.tables, op)
-    if (op.release === undefined) return
-    if (draft.tables.releasesOf(op).at(-1)?.id !== op.release) throw displaced(draft.tables, op)
-    writeFence(draft, { ...op, writer: op.place, version: draft.version })
-  }),
+  'deploy.write': operation(
+    { level: 6, fields: { ...ofDeploy, release: optional(string), handover: optional(array(string)) } },
+    (draft, op) => {
+      refuseOvertaken(draft.tables, op)
+      if (op.release === undefined) return
+      if (draft.tables.releasesOf(op).at(-1)?.id !== op.release) throw displaced(draft.tables, op)
+      writeFence(draft, { ...op, writer: op.place, version: draft.version }, roomAfter(draft, op))
+    },
+  ),
   /** A deploy has found nothing to change at the version `since`, and has succeeded. */
   'deploy.unchanged': operation({ level: 6, fields: { ...ofDeploy, since: natural } }, (draft, op) => {
     checkNamespace(draft.tables, op.namespace)
     refuseUnknownPlace(draft.tables, op)
     refuseOutdated(draft.tables, op, op.since)
-    const { place = 0, writer = 0, version = 0 } = draft.tables.stackFence(op) ?? {}
-    if (place < op.place) writeFence(draft, { ...op, writer, version })
+    const { place = 0, writer = 0, version = 0, room } = draft.tables.stackFence(op) ?? {}
+    if (place < op.place) writeFence(draft, { ...op, writer, version }, room)
   }),
 }
 
@@ -79,6 +83,11 @@ export function displaced(view: View, of: OfStack): SkeinError {
   })
 }
 
+export function endHandover(draft: Draft, of: OfStack): void {
+  const fence = draft.tables.stackFence(of)
+  if (fence?.room !== undefined) writeFence(draft, fence)
+}
+
 export function forgetFences(draft: Draft, fences: readonly StackFence[]): void {
   for (const fence of fences) draft.write({ kind: 'stackFence', key: prefixOf(fence), record: undefined })
 }
@@ -90,9 +99,13 @@ function refuseUnknownPlace({ version }: View, { stack, place }: Deploy): void {
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'place' })
 }
 
-function writeFence(draft: Draft, { stack, namespace, place, by, writer, version }: Omit<StackFence, 'release'>): void {
+function writeFence(
+  draft: Draft,
+  { stack, namespace, place, by, writer, version }: Omit<StackFence, 'release'>,
+  room?: HandoverRoom,
+): void {
   const [{ tables }, of] = [draft, { stack, ...inNamespace(namespace) }]
-  const record = { ...of, place, by, writer, version, release: tables.releasesOf(of).at(-1)?.number ?? 0 }
+  const record = { ...of, place, by, writer, version, release: tables.releasesOf(of).at(-1)?.number ?? 0, ...(room && { room }) }
   if (tables.stackFence(record) === undefined) {
     const bare = [...tables.stackFencesIn(namespace)].filter((each) => tables.releasesOf(each).length === 0)
     forgetFences(draft, bare.sort((a, b) => b.place - a.place).slice(bareFencesKept))

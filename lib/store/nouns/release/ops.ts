@@ -17,7 +17,7 @@ import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { quotaOf, refuseOverQuota, surgeFactor } from '../namespace/quotas.js'
 import { captured, writeReleases } from './capture.js'
-import { displaced, forgetFences, overtakeAll, refuseOutdated, refuseOvertaken } from './fence-ops.js'
+import { displaced, endHandover, forgetFences, overtakeAll, refuseOutdated, refuseOvertaken } from './fence-ops.js'
 import { releaseBytesIn } from './queries.js'
 import type { OfStack } from './rows.js'
 
@@ -91,6 +91,7 @@ export const releaseOps = {
       const [own, newest] = [was.find((each) => each.id === id), was.at(-1)]
       if (stage === 'writing' && (own === undefined || own !== newest)) throw displaced(draft.tables, of)
       if (own === undefined) return
+      if (own === newest && verdict?.outcome === 'succeeded') endHandover(draft, of)
       const isMoved = own === newest && (stage === 'writing' || own.stage === 'writing')
       const moved = isMoved && { stage, stageAtMs: draft.atMs, version: draft.version }
       const now = { ...(stage === 'writing' ? own : stoppedWriting(draft, own)), ...moved, ...verdict }

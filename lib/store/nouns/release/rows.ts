@@ -72,6 +72,7 @@ export const releases = noun({
         releasesIn: (namespace = defaultNamespace): Iterable<Release> => tables.release.valuesWithPrefix(`${namespace}/`),
         releasedSpec: (of: OfStack, digest: string) => tables.releasedSpec.get(releasedSpecKey(of, digest)),
         stackFence: (of: OfStack) => tables.stackFence.get(prefixOf(of)),
+        stackFences: (): Iterable<StackFence> => tables.stackFence.values(),
         stackFencesIn: (namespace = defaultNamespace): Iterable<StackFence> =>
           tables.stackFence.valuesWithPrefix(`${namespace}/`),
         releases: (): Iterable<Release> => tables.release.values(),

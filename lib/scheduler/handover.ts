@@ -1,0 +1,64 @@
+/** Keeps the room of a renamed service while it has no task, for its successor or for its own return. Pure. */
+
+import { qualifiedName } from '../model/namespace.js'
+import type { Amounts } from '../model/release.js'
+import type { ResolvedServiceSpec } from '../model/service.js'
+import { withTasks } from '../store/nouns/release/handover-room.js'
+import type { View } from '../store/view.js'
+import type { NodeTable } from './node-table.js'
+import type { PlacementStep } from './step.js'
+
+/** The kept room that no task holds, by node. */
+type Unused = Map<string, Amounts>
+
+export class Handovers {
+  /** When the first room is given up. */
+  readonly endsAtMs: number | undefined
+  /** By the qualified names of the services that may use it. */
+  readonly #rooms = new Map<string, Unused>()
+  readonly #view: View
+  readonly #table: NodeTable
+
+  /** Takes the kept room from the table's free room. */
+  constructor(view: View, table: NodeTable, nowMs: number) {
+    this.#view = view
+    this.#table = table
+    for (const fence of view.stackFences()) {
+      const { room } = fence
+      if (room === undefined || room.untilMs <= nowMs) continue
+      const unused = new Map(Object.entries(room.nodes))
+      for (const name of room.services) this.#rooms.set(qualifiedName(fence, name), unused)
+      for (const node of unused.keys())
+        for (const { service, specVersion, holding } of view.sharesOfNode(node)) {
+          const spec = view.spec(service, specVersion)
+          if (spec !== undefined && this.#roomOf(spec) === unused) this.#use(unused, node, spec, holding)
+        }
+      this.#withhold(unused, 1)
+      this.endsAtMs = Math.min(this.endsAtMs ?? room.untilMs, room.untilMs)
+    }
+  }
+
+  /** Runs `place` with the room that is kept for this spec's service. */
+  lend(spec: ResolvedServiceSpec, place: () => PlacementStep): PlacementStep {
+    const unused = this.#rooms.size === 0 ? undefined : this.#roomOf(spec)
+    if (unused === undefined) return place()
+    this.#withhold(unused, -1)
+    const step = place()
+    for (const op of step.ops) if (op.op === 'tasks.assign') for (const node of op.nodes) this.#use(unused, node, spec, 1)
+    this.#withhold(unused, 1)
+    return step
+  }
+
+  #roomOf({ task, name }: ResolvedServiceSpec): Unused | undefined {
+    return this.#rooms.get(qualifiedName(task, name))
+  }
+
+  #use(unused: Unused, node: string, spec: ResolvedServiceSpec, count: number): void {
+    const amounts = unused.get(node)
+    if (amounts !== undefined) unused.set(node, withTasks(this.#view, amounts, node, spec, -count))
+  }
+
+  #withhold(unused: Unused, sign: 1 | -1): void {
+    for (const [node, amounts] of unused) this.#table.withhold(node, amounts, sign)
+  }
+}
