@@ -14,7 +14,7 @@ const named = {
   mutants,
   bench: ['bench/'],
   prose: ['prose', 'raft/readme', 'overlay/readme'],
-  release: [...moreSeeds, ...mutants, 'pairs/all/'],
+  release: [...moreSeeds, ...mutants, 'pairs/all/', 'deploys/more-seeds'],
 }
 
 /** `quick` is the pure part of `main`. */
@@ -62,6 +62,7 @@ const impure = [
 const simulations = [
   'compose/budget',
   'coordination/chaos',
+  'deploys/',
   'dispatcher/leader-change',
   'dispatcher/registration-limit',
   'drill/simulated',

@@ -1,4 +1,4 @@
-/** A simulated cluster of level 5 with namespaces. Its writes pass the leader's decision, as real ones do. */
+/** A simulated cluster with namespaces. Its writes pass the leader's decision, as real ones do. */
 import type { SettingsChange } from '../../lib/model/namespace-settings.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../lib/model/service.js'
 import type { Op } from '../../lib/store/command.js'
@@ -8,8 +8,8 @@ import { BenchCluster, type NodeShape } from '../orchestrator/bench-cluster.js'
 export const gib = 2 ** 30
 
 export class TenantCluster extends BenchCluster {
-  constructor(namespaces: Readonly<Record<string, SettingsChange>>) {
-    super({ level: 5 })
+  constructor(namespaces: Readonly<Record<string, SettingsChange>>, level = 5) {
+    super({ level })
     for (const [name, settings] of Object.entries(namespaces))
       this.apply({ op: 'namespace.create', id: `ns-${name}`, name, labels: {}, settings })
   }

@@ -42,9 +42,10 @@ function adapt(node: string, link: Link<Peer>): RealLink {
     get isUp() {
       return link.isUp
     },
-    call: (method: string, { params, requestId, deadlineMs, namespace }: ControlEnvelope, o: CallOptions) =>
+    call: (method: string, { params, requestId, deadlineMs, namespace, deploy }: ControlEnvelope, o: CallOptions) =>
       link.call(
-        ({ manager }) => manager.control.call(verbOf(method) as Verb, params as never, { requestId, deadlineMs, namespace }),
+        ({ manager }) =>
+          manager.control.call(verbOf(method) as Verb, params as never, { requestId, deadlineMs, namespace, deploy }),
         o,
       ),
     stream: (method: string, { params }: ControlEnvelope, { signal }: CallOptions) =>

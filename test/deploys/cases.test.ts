@@ -1,0 +1,101 @@
+import { rejects } from 'node:assert'
+import t from 'tap'
+import { deferred } from '../../lib/base/deferred.js'
+import { SkeinError } from '../../lib/base/errors.js'
+import type { Verb } from '../../lib/contract/control.js'
+import { type DeploySite, fileOf, onSite } from './site.js'
+
+const prune = { prune: true }
+
+/** Starts a deploy that prunes, and resolves when it is about to make the call. The returned function lets it finish. */
+async function heldAt(site: DeploySite, at: Verb, file: ReturnType<typeof fileOf>) {
+  const [reached, go] = [deferred(), deferred()]
+  const { stacks } = site.client(async (verb) => {
+    if (verb !== at) return
+    reached.resolve()
+    await go.promise
+  })
+  const ended = stacks.deploy(file, prune)
+  await Promise.race([reached.promise, ended])
+  return () => {
+    go.resolve()
+    return ended
+  }
+}
+
+const failing = (at: Verb, error: Error) => (verb: Verb) => verb === at && Promise.reject(error)
+
+t.test('a write, an unchanged success, an older client and a removal each overtake a deploy that builds', (t) =>
+  onSite(1, async (site) => {
+    const { stacks } = site.client()
+    const older = site.client(failing('releases.enter', new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', '', { method: '' })))
+    const cases = [
+      [() => stacks.deploy(fileOf({ web: 'v1' })), /overtaken by \w.* as release 1/, ['app_web:v1']],
+      [() => stacks.deploy(fileOf({ web: 'v1' })), /overtaken by \w.* without changes/, ['app_web:v1']],
+      [() => older.stacks.deploy(fileOf({ web: 'v2' })), /overtaken by \w.* as release 2/, ['app_web:v2']],
+      [() => stacks.remove('app'), /overtaken by \w.* was removed/, []],
+    ] as const
+    for (const [later, message, running] of cases) {
+      const finish = await heldAt(site, 'builds.read', fileOf({ built: 'v0' }))
+      await later()
+      await rejects(finish(), { code: 'ERR_SKEIN_VERSION_CONFLICT', message })
+      t.strictSame(site.running(), running)
+    }
+  }),
+)
+
+t.test('a later deploy that fails before its first write overtakes nobody', (t) =>
+  onSite(2, async (site) => {
+    await site.client().stacks.deploy(fileOf({ web: 'v0', mailer: 'v0' }))
+    const first = site.client().stacks.deploy(fileOf({ web: 'v1' }), prune)
+    await site.until(() => site.running().includes('app_web:v1'))
+    await rejects(site.client(failing('services.replace', new Error('refused'))).stacks.deploy(fileOf({ web: 'v2' })), /refused/)
+    t.match(await first, { removed: ['app_mailer'], release: 4 })
+    t.match((await site.client().stacks.history('app')).items, [{ outcome: 'succeeded' }, { outcome: 'failed' }, { number: 1 }])
+  }),
+)
+
+t.test('equal deploys at once all succeed', (t) =>
+  onSite(3, async (site) => {
+    await Promise.all([1, 2, 3].map(() => site.client().stacks.deploy(fileOf({ web: 'v1', db: 'v1' }), prune)))
+    t.strictSame(site.running(), ['app_db:v1', 'app_web:v1'])
+  }),
+)
+
+t.test('a renamed service keeps its room, also for its return, but not for ever', (t) =>
+  onSite(4, async (site) => {
+    const { stacks } = site.client()
+    const large = (versions: Record<string, string>) => fileOf(versions, { resources: { reservations: { memory: '3G' } } })
+    const own = () => site.running().filter((each) => each.startsWith('app_'))
+    await stacks.deploy(large({ db: 'v0' }))
+    const task = { image: 'registry.test/other:v0', resources: { reserve: { memoryBytes: 2 ** 31 + 1 } } }
+    await site.admin.services.create({ name: 'other', mode: { replicas: 3 }, task })
+    await stacks.deploy(large({ db1: 'v1' }), prune)
+    t.strictSame(own(), ['app_db1:v1'])
+    await rejects(stacks.deploy(large({ db2: 'bad' }), prune))
+    await site.until(() => own().join() === 'app_db1:v1')
+    await heldAt(site, 'services.create', large({ db3: 'v3' }))
+    await stacks.deploy(large({ db1: 'v1' }), prune)
+    t.strictSame(own(), ['app_db1:v1'], 'the next deploy starts what a dead client has stopped')
+    await heldAt(site, 'services.create', large({ db3: 'v3' }))
+    await site.until(() => site.running().length === 3, 330_000)
+    t.strictSame(own(), [])
+  }),
+)
+
+t.test('a purge deletes data, and goes on under the next leader', (t) =>
+  onSite(5, async (site) => {
+    const { namespaces } = site.admin
+    await site.client().stacks.deploy(fileOf({ db: 'v0' }))
+    const task = { image: 'registry.test/all:v0', mounts: [{ type: 'volume', source: 'each', target: '/data' }] } as const
+    await site.client().services.create({ name: 'all', mode: 'global', task }, { wait: true })
+    const contents = await namespaces.remove('team', { purge: true, wait: false })
+    t.strictSame(contents.find(({ sort }) => sort === 'volumes')?.names, ['app_data', 'each'])
+    const { leader } = site
+    const repair = site.cutCable(leader?.name ?? 'h1')
+    await site.until(() => site.leader !== leader && site.leader !== undefined)
+    repair()
+    await site.until(async () => (await namespaces.list()).items.length === 1)
+    t.strictSame([site.running(), site.hosts.flatMap(({ engine }) => [...engine.data.keys()])], [[], []])
+  }),
+)

@@ -1,0 +1,92 @@
+/** Two or three deploys of one stack at once, with slow builds, prunes, renames, bad versions and killed clients. */
+import { deepStrictEqual, ok } from 'node:assert'
+import { deferred } from '../../lib/base/deferred.js'
+import { SkeinError } from '../../lib/base/errors.js'
+import { below } from '../../lib/base/random.js'
+import { isOvertaken } from '../../lib/client/stacks/place.js'
+import { traitsOf } from '../../lib/contract/control.js'
+import { tagOf } from '../drill/simulated/programs.js'
+import { type DeploySite, fileOf, forever, onSite } from './site.js'
+
+type Versions = Readonly<Record<string, string>>
+type Ending = 'succeeded' | 'overtaken' | 'failed' | 'killed'
+
+const initial: Versions = { web: 'v0', db: 'v0', mailer: 'v0' }
+
+/** Resolves with how the deploys ended. */
+export async function race(seed: number): Promise<readonly Ending[]> {
+  const endings: Promise<Ending>[] = []
+  await onSite(seed, async (site) => {
+    const { random } = site.time
+    await site.client().stacks.deploy(fileOf(initial))
+    let versions = initial
+    for (let left = 2 + below(random, 2); left > 0; left--) {
+      versions = random() < 0.2 ? initial : changed(site, versions)
+      const { begun, ended } = start(site, `deploy ${endings.length + 1}`, versions, { isLast: left === 1 })
+      endings.push(ended)
+      await begun
+      if (left > 1) await site.sleep(3_000 * random() ** 2)
+    }
+    const last = await endings.at(-1)
+    ok(last === 'succeeded' || (last === 'failed' && Object.values(versions).includes('bad')), `the last deploy has ${last}`)
+    if (last === 'succeeded') await expectStack(site, versions)
+    await Promise.all(endings)
+    await site.sleep(5_000)
+    if (last !== 'succeeded') return
+    await expectStack(site, versions)
+    deepStrictEqual(site.running(), namesOf(versions))
+  })
+  return await Promise.all(endings)
+}
+
+function changed({ time: { random } }: DeploySite, was: Versions): Versions {
+  const db = random() < 0.4 ? `db${below(random, 2)}` : (Object.keys(was).find((name) => name.startsWith('db')) as string)
+  const names = ['web', db, ...(random() < 0.5 ? ['mailer'] : []), ...(random() < 0.35 ? ['built'] : [])]
+  const versionOf = (name: string): string => {
+    if (was[name] !== 'bad' && random() < 0.6) return was[name] ?? 'v0'
+    return random() < 0.2 ? 'bad' : `v${below(random, 3)}`
+  }
+  return Object.fromEntries(names.map((name) => [name, versionOf(name)]))
+}
+
+/** The last deploy prunes and is not killed. Any client may stall for longer than its claim lasts. */
+function start(site: DeploySite, name: string, versions: Versions, { isLast }: { readonly isLast: boolean }) {
+  const { random } = site.time
+  const [begun, killed] = [deferred(), deferred<Ending>()]
+  const o = { prune: isLast || random() < 0.7, wait: isLast || random() < 0.85 }
+  let writesLeft = !isLast && random() < 0.3 ? 2 + below(random, 8) : Infinity
+  const { stacks } = site.client(async (verb) => {
+    if (verb !== 'releases.enter') begun.resolve()
+    const isWrite = traitsOf(verb).effect === 'write'
+    if (isWrite) writesLeft--
+    if (writesLeft < 0) killed.resolve('killed')
+    if (writesLeft < 0) await forever
+    if (isWrite) await site.sleep(random() < 0.02 ? 12_000 : 200 * random() ** 3)
+    if (verb === 'builds.read') await site.sleep(6_000 * random())
+    if (isWrite) site.tell(`${name}: ${verb}`)
+  })
+  site.tell(`${name}: ${JSON.stringify({ ...versions, ...o })}`)
+  const ended = stacks.deploy(fileOf(versions), o).then(
+    (): Ending => 'succeeded',
+    (error: unknown): Ending => {
+      if (!(error instanceof SkeinError)) throw error
+      site.tell(`${name}: ${error.message}`)
+      return isOvertaken(error) ? 'overtaken' : 'failed'
+    },
+  )
+  return { begun: Promise.race([begun.promise, ended]), ended: Promise.race([ended, killed.promise]) }
+}
+
+async function expectStack(site: DeploySite, versions: Versions): Promise<void> {
+  const { items } = await site.client().services.list()
+  deepStrictEqual(
+    items.map(({ name, spec, desired }) => `${name}:${tagOf(spec.task.image)} ${desired}`).sort(),
+    namesOf(versions).map((each) => `${each} 1`),
+  )
+}
+
+function namesOf(versions: Versions): readonly string[] {
+  return Object.entries(versions)
+    .map(([name, version]) => `app_${name}:${version}`)
+    .sort()
+}

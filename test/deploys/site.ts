@@ -1,0 +1,107 @@
+/** The drill's three hosts, with clients that deploy one stack. The same seed always gives the same story. */
+import '../../lib/images/index.js'
+import { createHash } from 'node:crypto'
+import { deferred } from '../../lib/base/deferred.js'
+import { messageOf } from '../../lib/base/errors.js'
+import { pause } from '../../lib/base/pause.js'
+import { seededRandom } from '../../lib/base/random.js'
+import { clusterOver } from '../../lib/client/cluster.js'
+import { callerIn } from '../../lib/client/namespaces.js'
+import type { ControlCaller, Verb } from '../../lib/contract/control.js'
+import type { Assigned } from '../../lib/drivers/driver.js'
+import { isRunning } from '../drill/simulated/engine.js'
+import { clusterKeys, found } from '../drill/simulated/founding.js'
+import { clusterUnrest } from '../drill/simulated/judge-rest.js'
+import { type Behaviour, type Program, tagOf } from '../drill/simulated/programs.js'
+import { withCollectableSignals } from '../drill/simulated/signals.js'
+import { Site, type SiteProxy, type Witness } from '../drill/simulated/site.js'
+import { Terminal } from '../drill/simulated/terminal.js'
+
+export const forever = new Promise<never>(() => undefined)
+
+export class DeploySite extends Site {
+  readonly terminal = new Terminal(this)
+  readonly admin = this.terminal.cluster
+  readonly escaped = deferred<unknown>()
+  readonly judge: Witness = { mounted: () => undefined, look: () => undefined, escaped: this.escaped.resolve }
+
+  programOf({ serviceName = '', spec }: Assigned): Program {
+    return { name: serviceName, role: 'app', version: tagOf(spec.image), settings: '' }
+  }
+
+  behaviourOf({ version }: Program): Behaviour {
+    return { afterMs: this.time.between(20, 400), outcome: version === 'bad' ? 'crashes' : 'serves' }
+  }
+
+  proxyOf(): SiteProxy {
+    return { answer: () => undefined }
+  }
+
+  requestsPerSecond(): number {
+    return 0
+  }
+
+  sleep(ms: number): Promise<void> {
+    return pause(this.time.clock, ms)
+  }
+
+  async until(holds: () => boolean | Promise<boolean>, withinMs = 60_000): Promise<void> {
+    for (const endMs = this.time.nowMs + withinMs; !(await holds()); await this.sleep(withinMs / 300))
+      if (this.time.nowMs > endMs) throw new Error(`not within ${withinMs} ms: ${holds}`)
+  }
+
+  /** Such as `app_web:v1`. */
+  running(): readonly string[] {
+    return this.containers()
+      .filter(isRunning)
+      .map(({ program }) => `${program.name}:${program.version}`)
+      .sort()
+  }
+
+  /** A client in the namespace `team`. Its builds are pretended. @param before Delays or fails a call. */
+  client(before: (verb: Verb) => unknown = () => undefined) {
+    const inner = callerIn('team', this.terminal.caller)
+    const digest = `sha256:${createHash('sha256').digest('hex')}`
+    const built = { build: 'b', node: 'n', nodeName: 'h1' }
+    const call: ControlCaller['call'] = async (verb, params, head) => {
+      await before(verb)
+      if (!verb.startsWith('builds.')) return await inner.call(verb, params, head)
+      return (verb === 'builds.read' ? { lines: [], next: 0, end: { digest } } : built) as never
+    }
+    return clusterOver({ ...inner, call }, this.time.clock)
+  }
+}
+
+/** Rejects with the end of the story. */
+export async function onSite(seed: number, play: (site: DeploySite) => Promise<void>): Promise<void> {
+  const site = new DeploySite(seed, { engines: 0.25, tickMs: 1_500 })
+  for (const keys of await clusterKeys(1)) found(site, keys, seededRandom(1))
+  const run = async (): Promise<void> => {
+    for (const host of site.hosts) host.startPeer()
+    await site.until(() => clusterUnrest(site) === undefined)
+    await site.admin.namespaces.create({ name: 'team' })
+    await Promise.race([play(site), site.escaped.promise.then((error) => Promise.reject(error))])
+  }
+  await withCollectableSignals(() => site.time.run(run())).catch((cause: unknown) => {
+    throw new Error(`seed ${seed}: ${messageOf(cause)}\n${site.story.slice(-60).join('\n')}`, { cause })
+  })
+}
+
+/** The stack `app`, from the versions of its services. Names that begin with `db` share a volume, and `built` is built. */
+export function fileOf(versions: Readonly<Record<string, string>>, deploy: object = {}) {
+  const services = Object.entries(versions).map(([name, version]) => [
+    name,
+    {
+      image: `registry.test/${name}:${version}`,
+      deploy: {
+        update_config: { monitor: '1s', failure_action: 'rollback' },
+        restart_policy: { max_attempts: 1, delay: '100ms' },
+        ...deploy,
+      },
+      ...(name.startsWith('db') && { volumes: ['data:/data'] }),
+      ...(name === 'built' && { build: '.' }),
+    },
+  ])
+  const text = JSON.stringify({ services: Object.fromEntries(services), volumes: { data: {} } })
+  return { name: 'app', text, files: { Dockerfile: 'FROM scratch' } }
+}

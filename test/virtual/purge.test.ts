@@ -1,0 +1,50 @@
+import t from 'tap'
+import { createQueue } from '../../lib/queue/index.js'
+import { connect, startPeer } from './support.js'
+
+const peer = await startPeer(t, {})
+const { namespaces } = peer
+const purge = { purge: true }
+
+async function fill(name: string): Promise<void> {
+  await namespaces.create({ name, allow: ['process'] })
+  const team = peer.namespace(name)
+  const text = `
+services: { web: { command: sleep, secrets: [key], configs: [conf], networks: [back] } }
+secrets: { key: { file: key } }
+configs: { conf: { file: key } }
+networks: { back: {} }`
+  await team.stacks.deploy({ name: 'app', text, files: { key: 'x' } })
+  await Promise.all(Array.from({ length: 600 }, (_, at) => team.kv.put(`key ${at}`, 'x')))
+  await createQueue(team, 'mail').addMany(Array.from({ length: 600 }, (_, data) => ({ data, group: 'one' })))
+  await team.locks.acquire('door')
+}
+
+t.test('a purge lists what goes, spares the neighbour, and leaves a namesake nothing', async (t) => {
+  for (const name of ['shop', 'blog']) await fill(name)
+  const before = await namespaces.contents('blog')
+  t.match(Object.fromEntries(before.map(({ sort, count }) => [sort, count])), {
+    services: 1,
+    secrets: 1,
+    configs: 1,
+    keys: 600,
+    queues: 1,
+    'locks and duties': 1,
+  })
+  t.strictSame(await namespaces.remove('shop', purge), before)
+  await namespaces.create({ name: 'shop' })
+  t.strictSame([await namespaces.contents('shop'), await namespaces.contents('blog')], [[], before])
+  await namespaces.remove('blog', { ...purge, wait: false })
+  await t.rejects(peer.namespace('blog').kv.put('late', 'x'), { code: 'ERR_SKEIN_NOT_FOUND' })
+})
+
+t.test('a purge of default, or by a key of that namespace, is refused', async (t) => {
+  await namespaces.create({ name: 'own' })
+  const client = await connect((await peer.access.create({ name: 'boss', role: 'admin', namespace: 'own' })).key)
+  t.teardown(() => client.stop())
+  await t.rejects(client.namespaces.remove('own', purge), { code: 'ERR_SKEIN_FORBIDDEN' })
+  await t.rejects(namespaces.remove('default', purge), { code: 'ERR_SKEIN_PRECONDITION' })
+  await t.rejects(namespaces.remove('none', purge), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await t.rejects(namespaces.remove('own', { purge: 'false' as never }), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  t.equal((await namespaces.get('own')).isPurging, undefined)
+})
