@@ -70,7 +70,7 @@ export function yielding(spec: ServiceSpec, others: readonly Claims[]): ServiceS
 }
 
 /** Marks a service that a deploy has stopped for its successor. The value is its scale before that. */
-export const setAsideLabel = 'skein.set-aside'
+const setAsideLabel = 'skein.set-aside'
 
 /** Scales the service to zero. The label tells a later deploy that no operator chose that scale. */
 export function setAside({ autoscale: _, ...spec }: ServiceSpec): ServiceSpec {

@@ -57,7 +57,10 @@ t.test('a later deploy that fails before its first write overtakes nobody', (t) 
 
 t.test('equal deploys at once all succeed', (t) =>
   onSite(3, async (site) => {
-    await Promise.all([1, 2, 3].map(() => site.client().stacks.deploy(fileOf({ web: 'v1', db: 'v1' }), prune)))
+    const file = fileOf({ web: 'v1', db: 'v1' })
+    const finish = await heldAt(site, 'releases.begin', file)
+    await Promise.all([1, 2].map(() => site.client().stacks.deploy(file, prune)))
+    await finish()
     t.strictSame(site.running(), ['app_db:v1', 'app_web:v1'])
   }),
 )

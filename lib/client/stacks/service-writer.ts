@@ -270,6 +270,9 @@ export class ServiceWriter {
       this.#record.takeBack('create', name)
       this.#flow.note('handover', `${name} is removed again`)
     }
+    // An earlier deploy may have left a successor of its own, which still has the volume.
+    if (isSetAside(service.spec))
+      return 'stays stopped, as an earlier deploy left it; to go back, deploy the earlier files with --prune'
     await this.#undo({ deadlineMs: restoreWithinMs }, (call) =>
       this.#current.has(service.name)
         ? services.update(service.id, () => service.spec, call)

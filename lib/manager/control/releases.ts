@@ -13,7 +13,7 @@ import type { ServiceSpec } from '../../model/service.js'
 import { stackLabel } from '../../model/stack-label.js'
 import type { Op } from '../../store/command.js'
 import { servicesOfStack } from '../../store/nouns/release/capture.js'
-import { refuseOutdated, refuseOvertaken } from '../../store/nouns/release/fence-ops.js'
+import { refuseOutdated } from '../../store/nouns/release/fence-ops.js'
 import { changedMeanwhile } from '../../store/nouns/release/ops.js'
 import type { OfStack } from '../../store/nouns/release/rows.js'
 import type { View } from '../../store/view.js'
@@ -50,14 +50,12 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
       .find((each) => each.id === id)?.number
   /** Waits while another deploy of the stack writes. */
   const awaitTurn = async (
-    deploy: OfStack & { readonly id: string; readonly place?: number; readonly since?: number },
+    deploy: OfStack & { readonly id: string; readonly since?: number },
     context: CallContext,
   ): Promise<void> => {
-    const { id, place, since = 0 } = deploy
+    const { id, since = 0 } = deploy
     // The rest of the deadline is left for the write.
     for (const endMs = clock.now() + context.deadlineMs / 2; ; await pause(clock, claimPollMs, context.signal)) {
-      // A new leader may not have applied the entry that gave the place.
-      if (place !== undefined && place <= view().version) refuseOvertaken(view(), { ...deploy, place })
       const last = view().releasesOf(deploy).at(-1)
       if (last === undefined || last.id === id || !isClaimed(last, store.time.peek())) return
       if (clock.now() >= endMs || context.signal?.aborted) throw changedMeanwhile(last, since)

@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events'
+import { isDeepStrictEqual } from 'node:util'
 import { abortable } from '../../base/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
@@ -78,11 +79,13 @@ export class PurgeKeeper implements Keeper {
   /** Resolves with the pause before the next step. */
   async #step(namespace: NamespaceRef): Promise<number> {
     const { store, clock } = this.#world
-    const ops = this.#isDue(namespace) ? nextPurgeOps(store.view(), namespace.name, clock.wallMs()) : 'wait'
+    const plan = () => (this.#isDue(namespace) ? nextPurgeOps(store.view(), namespace.name, clock.wallMs()) : 'wait')
+    const ops = plan()
     if (ops === 'wait') return pauseMs.least
     if (ops.length > 0) await store.submit(ops, { by: 'leader', signal: this.#stopping.signal })
     else await this.#finish(namespace)
-    return 0
+    // Apply may skip an operation, and repeating it at once would flood the log.
+    return isDeepStrictEqual(plan(), ops) ? pauseMs.least : 0
   }
 
   /** A volume that cannot be deleted yet does not keep the others. */
