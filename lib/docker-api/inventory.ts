@@ -39,20 +39,26 @@ export function inventoryRoutes(world: ApiWorld): readonly Route[] {
 async function imagesOf(world: ApiWorld, call: Call) {
   const [services, stored] = await Promise.all([servicesOf(world), world.cluster.images.list(call).catch(unlessRefused)])
   const own = stored?.items ?? []
-  const pulled = services.flatMap(({ name: service, spec: { task } }) => {
+  const pulled = services.flatMap(({ name: service, updatedAt: at, spec: { task } }) => {
     if (task.image === undefined || own.some((image) => image.services.includes(service))) return []
     const [name = '', digest = Object.values(task.localImage?.ids ?? {}).find(Boolean)] = task.image.split('@')
     // Clients need an id, also for a tag that is not resolved yet.
-    return { name, digest: digest ?? `sha256:${createHash('sha256').update(name).digest('hex')}`, sizeBytes: 0 }
+    return { name, digest: digest ?? `sha256:${createHash('sha256').update(name).digest('hex')}`, sizeBytes: 0, updatedAt: at }
   })
-  const byId = new Map<string, { readonly tags: Set<string>; readonly sizeBytes: number }>()
-  for (const { name, digest, sizeBytes } of [...own, ...pulled]) {
-    const image = byId.get(digest) ?? { tags: new Set(), sizeBytes }
+  const byId = new Map<string, { readonly tags: Set<string>; readonly sizeBytes: number; readonly at: Date }>()
+  for (const { name, digest, sizeBytes, updatedAt: at } of [...own, ...pulled]) {
+    const image = byId.get(digest) ?? { tags: new Set(), sizeBytes, at }
     image.tags.add(/:[^/]*$/.test(name) ? name : `${name}:latest`)
     byId.set(digest, image)
   }
-  const unknown = { ParentId: '', RepoDigests: [], Created: 0, SharedSize: -1, Labels: {}, Containers: -1 }
-  return [...byId].map(([Id, { tags, sizeBytes }]) => ({ Id, RepoTags: [...tags], Size: sizeBytes, ...unknown }))
+  const unknown = { ParentId: '', RepoDigests: [], SharedSize: -1, Labels: {}, Containers: -1 }
+  return [...byId].map(([Id, { tags, sizeBytes, at }]) => ({
+    Id,
+    RepoTags: [...tags],
+    Size: sizeBytes,
+    Created: Math.floor(at.getTime() / 1000),
+    ...unknown,
+  }))
 }
 
 function fits(glob: string, tag: string): boolean {
