@@ -92,7 +92,10 @@ export class NodeTable {
   }
 
   /** Takes tasks that are on a node into account. A stopping task holds its reservation, but does not count for spreading. */
-  count({ node, holding, meantToRun }: Share, spec: ResolvedServiceSpec | undefined): void {
+  count(
+    { node, holding, meantToRun }: Pick<Share, 'node' | 'holding' | 'meantToRun'>,
+    spec: ResolvedServiceSpec | undefined,
+  ): void {
     const row = this.row(node)
     if (row === undefined) return
     if (spec !== undefined) this.#take(row, spec, holding)

@@ -14,6 +14,7 @@ import { FairQueue, priorityOf } from './fair-queue.js'
 import { Filters } from './filters.js'
 import { awaitsPlacement, countsForSpread, type Group, groupKeyOf, isHomeless, specReader } from './groups.js'
 import { Handovers } from './handover.js'
+import { KeptRoom } from './kept-room.js'
 import { NodeTable, status } from './node-table.js'
 import { pendingGroups } from './pending.js'
 import { placePinned } from './pinned.js'
@@ -58,6 +59,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
 
   const table = new NodeTable(view)
   const specOf = specReader(view)
+  const kept = new KeptRoom(view, groups)
   let rows = 0
   for (const { id } of table.nodes) {
     // Count a node's tasks within one step, so that its free resources are consistent.
@@ -65,13 +67,14 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       table.count(share, specOf(share))
       rows++
     }
+    for (const task of kept.on(id)) table.count({ node: id, holding: 1, meantToRun: 0 }, specOf(task))
     if (++rows > rowsPerStep) {
       rows = 0
       yield nothing
     }
   }
   // Place replacements first. On a full cluster, another service must not take the room that an update or crash briefly frees.
-  const [first, then]: [Group[], Group[]] = [[], []]
+  const [foremost, first, then]: [Group[], Group[], Group[]] = [[], [], []]
   // A follower comes after the service that it runs with.
   const follows = ({ service }: Group): number => Number(view.service(service)?.spec.placement?.with !== undefined)
   for (const group of table.hasAffinities ? groups.toSorted((a, b) => follows(a) - follows(b)) : groups) {
@@ -79,17 +82,19 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       then.push(group)
       continue
     }
-    const [replacing, homeless]: [number[], number[]] = [[], []]
+    const [released, replacing, homeless]: [number[], number[], number[]] = [[], [], []]
     for (const handle of group.tasks) {
       const task = view.task(handle)
       const isNew = task === undefined || task.generation === 1 || isHomeless(view, view.tasksOfSlot(group.service, task.slot))
-      if (isNew) homeless.push(handle)
+      if (kept.released.has(handle)) released.push(handle)
+      else if (isNew) homeless.push(handle)
       else replacing.push(handle)
       if (++rows > rowsPerStep) {
         rows = 0
         yield nothing
       }
     }
+    if (released.length > 0) foremost.push({ ...group, tasks: released })
     if (replacing.length > 0) first.push({ ...group, tasks: replacing })
     if (homeless.length > 0) then.push({ ...group, tasks: homeless })
   }
@@ -113,7 +118,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
     last = { service, mayReturn }
     return placer.place(group)
   }
-  for (const group of first) yield* placeGroup(group, true)
+  for (const group of [...foremost, ...first]) yield* placeGroup(group, true)
   if (isFair) yield* new FairQueue(view, table, (group) => placeGroup(group, true)).serve(then)
   else for (const group of then) yield* placeGroup(group, false)
 }
