@@ -90,13 +90,18 @@ export class Picture {
     return [{ type: 'entry', entry }, data]
   }
 
+  paths(): Iterable<string> {
+    return this.#known.keys()
+  }
+
+  remove(path: string): Change {
+    this.#known.delete(path)
+    return { type: 'remove', path }
+  }
+
   /** Removes what this pass has not met. */
   *end(totalBytes: number): Generator<Change> {
-    for (const [path, { pass }] of this.#known) {
-      if (pass === this.#pass) continue
-      this.#known.delete(path)
-      yield { type: 'remove', path }
-    }
+    for (const [path, { pass }] of this.#known) if (pass !== this.#pass) yield this.remove(path)
     const changedBytes = this.#changedBytes
     this.#pass++
     this.#changedBytes = 0

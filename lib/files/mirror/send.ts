@@ -28,7 +28,11 @@ export function* send(roots: readonly string[], picture: Picture, options: SendO
   const { isEarly, withExtents, grafts, attributes } = options
   if (!roots.every((root) => existsSync(root))) throw new Refusal('the data is missing')
   let totalBytes = 0
-  if (isEarly || withExtents) for (const { usedBytes } of walk(roots, grafts)) totalBytes += usedBytes
+  const obsolete = new Set(isEarly ? picture.paths() : [])
+  for (const { entry, usedBytes } of isEarly || withExtents ? walk(roots, grafts) : []) {
+    totalBytes += usedBytes
+    obsolete.delete(entry.path)
+  }
   const settledBeforeMs = Date.now() - coarseMs
   const isTruthful =
     isEarly &&
@@ -39,6 +43,9 @@ export function* send(roots: readonly string[], picture: Picture, options: SendO
     reportAtMs = performance.now() + progressEveryMs
     return [{ type: 'progress', doneBytes: Math.round(doneBytes + moreBytes), totalBytes }]
   }
+  // The receiver checks its room at the first progress. Removals come next, so that old and new files need not fit together.
+  yield* progress(0)
+  for (const path of obsolete) yield picture.remove(path)
   for (const found of walk(roots, grafts)) {
     const { stats, usedBytes } = found
     const mask = attributes?.masks.get(found.entry.path)
