@@ -218,7 +218,7 @@ export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskT
 export type { DrainedService, FieldChange, PlannedStep, ServicePlan } from './model/service-plan.js'
 export type { Shortage } from './model/shortage.js'
 export type { SettingGroup } from './model/tenant.js'
-export type { TransferKind, TransferPhase } from './model/transfer.js'
+export type { RestoreLeg, TransferKind, TransferPhase } from './model/transfer.js'
 export type { VolumeBackup } from './model/volume-backup.js'
 export { type RestoredCluster, type RestoreOptions, restoreBackup } from './offline/index.js'
 export {

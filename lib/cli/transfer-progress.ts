@@ -5,6 +5,12 @@ import { cut, printable } from './print.js'
 import type { Session } from './session.js'
 
 const everyMs = { terminal: 200, other: 5_000 }
+const legWords = {
+  fetch: 'the new data',
+  save: 'the present data, to keep it',
+  write: 'the new data into place',
+  revert: 'the earlier data back',
+}
 
 export class TransferProgress implements Disposable {
   readonly #session: Session
@@ -20,16 +26,23 @@ export class TransferProgress implements Disposable {
   }
 
   readonly onProgress = (transfer: VolumeTransfer): void => {
-    const { id, volumes, from, to, phase, reason, copiedBytes, totalBytes } = transfer
+    const { id, volumes, from, to, phase, reason, copiedBytes, totalBytes, leg } = transfer
+    transfer.warnings?.forEach(this.onWarning)
+    const what = leg && (phase === 'syncing' || (phase === 'copying' && leg !== 'write')) ? ` ${legWords[leg]}` : ''
     this.#open = ['done', 'failed', 'cancelled'].includes(phase) ? undefined : transfer
     if (phase === 'starting' || phase === 'done') transfer.omissions?.forEach(this.onWarning)
     const amount = phase === 'copying' && totalBytes > 0 ? amountText(copiedBytes, totalBytes) : ''
     if (this.#open !== undefined)
-      this.#show(id, `${volumes.join(', ')}: ${from} → ${to}: ${phase}${reason && ` (${reason})`}`, amount)
+      this.#show(id, `${volumes.join(', ')}: ${from} → ${to}: ${phase}${what}${reason && ` (${reason})`}`, amount)
   }
 
-  /** Warnings are printed at the end. */
-  readonly onWarning = (text: string): void => void this.#warnings.add(text)
+  /** Shows each warning once, also with --quiet. */
+  readonly onWarning = (text: string): void => {
+    if (this.#warnings.has(text)) return
+    this.#warnings.add(text)
+    if (this.#isDrawn) this.#session.world.stderr.write('\r\x1b[K')
+    this.#session.output.say(`warning: ${printable(text)}`)
+  }
 
   readonly onBytes = (doneBytes: number, totalBytes = 0): void => this.#show('', 'archive:', amountText(doneBytes, totalBytes))
 
@@ -48,7 +61,6 @@ export class TransferProgress implements Disposable {
   [Symbol.dispose](): void {
     const { world, output, signal } = this.#session
     if (this.#isDrawn) world.stderr.write('\r\x1b[K')
-    for (const text of this.#warnings) output.say(`warning: ${printable(text)}`)
     if (signal.aborted && this.#open !== undefined)
       output.say(
         `the ${this.#open.kind} goes on by itself; repeat the command to follow it, or end it with skein volume move ${this.#open.volumes[0]} --cancel`,

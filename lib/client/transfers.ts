@@ -5,6 +5,7 @@ import { retryClassOf } from '../base/retry.js'
 import type { Call } from '../contract/call.js'
 import { headOf, signalOf } from '../contract/call-options.js'
 import type { TransferCall, VolumeTransfer, VolumeTransfers } from '../contract/transfers.js'
+import { undoWords } from '../model/restore.js'
 import { shellName } from '../model/volume.js'
 import type { Calls } from './calls.js'
 
@@ -29,7 +30,13 @@ export function transfersOver(calls: Calls): VolumeTransfers {
   return {
     move: (name, node, o) => begin('volumes.move', o, [], (head) => call('volumes.move', { name, node }, head)),
     moveBack: (name, o) => begin('volumes.moveBack', o, [], (head) => call('volumes.moveBack', { name }, head)),
-    cancel: (name, o) => call('volumes.cancel', { name }, o),
+    async cancel(name, o) {
+      const endMs = calls.clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY)
+      let transfer = await call('volumes.cancel', { name }, o)
+      while (transfer.leg === 'revert' && transfer.reason === '' && calls.clock.now() < endMs)
+        transfer = await poll(calls, transfer, o)
+      return transfer
+    },
     transfers: (o) => call('volumes.transfers', {}, o),
     copy: (name, o) =>
       begin('volumes.copy', o, ['to'], (head) =>
@@ -38,8 +45,8 @@ export function transfersOver(calls: Calls): VolumeTransfers {
     copies: (o) => call('volumes.copies', {}, o),
     discard: async (id, o) => void (await call('volumes.discard', { id }, o)),
     restore: (name, o) =>
-      begin('volumes.restore', o, ['to', 'copy', 'force'], (head) => {
-        const choice = { ...(o?.to && { to: o.to }), ...(o?.copy && { copy: o.copy }) }
+      begin('volumes.restore', o, ['to', 'copy', 'force', 'all'], (head) => {
+        const choice = { ...(o?.to && { to: o.to }), ...(o?.copy && { copy: o.copy }), ...(o?.all && { all: true }) }
         return call('volumes.restore', { name, ...choice, force: o?.force ?? false }, head)
       }),
     async *export(name, o) {
@@ -77,10 +84,11 @@ export async function evacuate(calls: Calls, node: string, o: Pick<TransferCall,
 }
 
 /** A transfer outlives the leader, and so does this wait. */
-async function awaitTransfer({ call, clock }: Calls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
+async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
+  const { clock } = calls
   const endMs = clock.now() + (o.deadlineMs ?? Number.POSITIVE_INFINITY)
   for (let [transfer, shown] = [first, '']; ; ) {
-    const { id, kind, from, to, phase, reason, failedTask } = transfer
+    const { kind, from, to, phase, reason, failedTask } = transfer
     const name = shellName(transfer.volumes[0] ?? '')
     const what = `the ${kind} of ${name} from ${from} to ${to}`
     const ended = (words: string) => new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' })
@@ -89,17 +97,26 @@ async function awaitTransfer({ call, clock }: Calls, first: VolumeTransfer, o: T
     if (phase === 'done') return transfer
     if (phase === 'failed') throw ended(`${what} has failed: ${reason}`)
     if (phase === 'cancelled') throw ended(`${what} was cancelled${reason && `: ${reason}`}`)
-    const back = kind === 'move' ? `; ${from} keeps the source, to which \`skein volume move ${name} --back\` returns` : ''
+    const back =
+      kind === 'move'
+        ? `; ${from} keeps the source, to which \`skein volume move ${name} --back\` returns`
+        : transfer.undo
+          ? `; ${undoWords(transfer.undo)}`
+          : ''
     if (failedTask !== undefined && reason.includes(' failed on ')) throw ended(`${name} is on ${to} now, but ${reason}${back}`)
     if (clock.now() >= endMs)
       throw new SkeinError('ERR_SKEIN_TIMEOUT', `${what} is still ${phase}, and goes on`, {
         what: kind,
         timeoutMs: o.deadlineMs ?? 0,
       })
-    await pause(clock, pollMs, o.signal)
-    transfer = await call('volumes.transfer', { id }, signalOf(o)).catch((error: unknown) => {
-      if (retryClassOf(error) === undefined || (error as SkeinError).code === 'ERR_SKEIN_STOPPED') throw error
-      return { ...transfer, reason: `waits for the cluster: ${(error as SkeinError).code}` }
-    })
+    transfer = await poll(calls, transfer, o)
   }
+}
+
+async function poll({ call, clock }: Calls, last: VolumeTransfer, o: Call | undefined): Promise<VolumeTransfer> {
+  await pause(clock, pollMs, o?.signal)
+  return await call('volumes.transfer', { id: last.id }, signalOf(o)).catch((error: unknown) => {
+    if (retryClassOf(error) === undefined || (error as SkeinError).code === 'ERR_SKEIN_STOPPED') throw error
+    return { ...last, reason: `waits for the cluster: ${(error as SkeinError).code}` }
+  })
 }

@@ -82,7 +82,7 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       return sizeBytes
     },
     async import(name, archive, o = {}) {
-      refuseUnknown('volumes.import', o, ['to', 'force', 'outsideLinks', 'onProgress', 'onBytes'], sharedOptions)
+      refuseUnknown('volumes.import', o, ['to', 'force', 'wait', 'outsideLinks', 'onProgress', 'onBytes'], sharedOptions)
       const step = { deadlineMs: stepMs, ...signalOf(o) }
       const destination = { name, force: o.force ?? false, ...(o.to && { to: o.to }) }
       const id = await call('volumes.upload', destination, step)
@@ -112,7 +112,8 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
         )
       }
       await call('volumes.feed', { id, offset, data: new Uint8Array() }, step)
-      return await wait(await call('volumes.restore', { ...destination, copy: id }, step), o)
+      const restore = await call('volumes.restore', { ...destination, copy: id }, step)
+      return o.wait === false ? restore : await wait(restore, o)
     },
   }
 }

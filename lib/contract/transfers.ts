@@ -1,7 +1,7 @@
 /** Moving, copying, exporting and restoring the data of volumes. */
 
 import * as v from 'valibot'
-import type { TransferKind, TransferPhase } from '../model/transfer.js'
+import type { RestoreLeg, TransferKind, TransferPhase } from '../model/transfer.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { List } from './objects.js'
@@ -27,7 +27,7 @@ export interface VolumeTransfer {
   readonly copiedBytes: number
   /** The size of the data, without holes. 0 until it is known. */
   readonly totalBytes: number
-  /** Why it waits or has failed. May be empty. */
+  /** Why it waits or has failed. For a restore that is `done`, other data that a task still lacks. May be empty. */
   readonly reason: string
   /** Says what the tasks see and the transfer leaves out, such as ACLs. */
   readonly omissions?: readonly string[]
@@ -35,6 +35,14 @@ export interface VolumeTransfer {
   readonly failedTask?: string
   /** Set for a copy that a service's `backup` has begun. */
   readonly isScheduled?: boolean
+  /** What a restore over existing data is copying now. */
+  readonly leg?: RestoreLeg
+  /** What to know before a restore stops a task, such as that it cannot be undone. */
+  readonly warnings?: readonly string[]
+  /** The intact volumes in a restore's copy that stay as they are, because `all` was not set. */
+  readonly untouched?: readonly string[]
+  /** The data that a restore has overwritten. Restoring this copy with `force` and `all` brings it back. */
+  readonly undo?: SpareCopy
   /** When it began. */
   readonly startedAt: Date
 }
@@ -45,8 +53,8 @@ export interface SpareCopy {
   readonly id: string
   /** Absent in `default`. */
   readonly namespace?: string
-  /** `source`: kept by a move until its tasks are healthy. `replaced`: left by a restore, or a directory that has moved. `upload`: of an unfinished import. */
-  readonly kind: 'copy' | 'source' | 'replaced' | 'upload'
+  /** `source`: kept by a move until its tasks are healthy. `replaced`: left by a restore, or a directory that has moved. `upload`: of an unfinished import. `undo`: overwritten by a restore. */
+  readonly kind: 'copy' | 'source' | 'replaced' | 'upload' | 'undo'
   /** The volumes and bound paths that it holds. */
   readonly volumes: readonly string[]
   /** The name of the node that has it. */
@@ -55,6 +63,8 @@ export interface SpareCopy {
   readonly sizeBytes: number
   /** When the data was in this state. */
   readonly takenAt: Date
+  /** When it is deleted, if it goes by itself. */
+  readonly expiresAt?: Date
 }
 
 /** Options of a call that begins a transfer. An abort or a deadline ends only the wait. */
@@ -71,11 +81,13 @@ export interface TransferCall extends Call {
 export interface RestoreCall extends TransferCall {
   /** The node that gets the data. Default: the volume's node if it can run the tasks, or else another. */
   readonly to?: string | undefined
-  /** Replaces data that is intact. */
+  /** Replaces data that is intact, and keeps it as an `undo` copy if there is room. */
   readonly force?: boolean | undefined
 }
 
 export interface ImportCall extends Omit<RestoreCall, 'wait'> {
+  /** With false, returns once the archive has arrived and its restore is recorded. Default true. */
+  readonly wait?: boolean | undefined
   /** Accepts symbolic links that lead outside the archive. Nothing is ever written through a link. */
   readonly outsideLinks?: boolean | undefined
   /** Called with the bytes of the archive that have been read. */
@@ -101,7 +113,7 @@ export interface VolumeTransfers {
   move(name: string, node: string, o?: TransferCall): Promise<VolumeTransfer>
   /** Binds the data to the source that a move has kept. What the tasks have written since stays on the other node. */
   moveBack(name: string, o?: TransferCall): Promise<VolumeTransfer>
-  /** Ends the volume's transfer before its switch. @throws ERR_SKEIN_PRECONDITION (there is none) */
+  /** Ends the volume's transfer before its switch. A restore puts back what it has overwritten. @throws ERR_SKEIN_PRECONDITION */
   cancel(name: string, o?: Call): Promise<VolumeTransfer>
   /** Lists the transfers under way, and the last of each volume. */
   transfers(o?: Call): Promise<List<VolumeTransfer>>
@@ -112,10 +124,14 @@ export interface VolumeTransfers {
   /** Deletes a spare copy, as soon as its node answers. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (it is being restored) */
   discard(id: string, o?: Call): Promise<void>
   /**
-   * Starts the tasks on the newest copy, or on the one with the id `copy`.
+   * Starts the tasks on the newest copy, or on the one with the id `copy`. The copy's other volumes return too if they are lost,
+   * or with `all`.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_ALREADY_EXISTS (the data is intact, and `force` is not set), ERR_SKEIN_PRECONDITION
    */
-  restore(name: string, o?: RestoreCall & { readonly copy?: string | undefined }): Promise<VolumeTransfer>
+  restore(
+    name: string,
+    o?: RestoreCall & { readonly copy?: string | undefined; readonly all?: boolean | undefined },
+  ): Promise<VolumeTransfer>
   /** Yields a tar archive of one state of the data. While tasks write it, a copy is taken first. */
   export(name: string, o?: ExportCall): AsyncIterable<Uint8Array>
   /** Writes that archive to a file, and resolves with its size. A repeated call goes on with `FILE.part`. */
@@ -147,7 +163,10 @@ export const transferVerbs = {
   'volumes.move': verb({ ...begins, params: v.strictObject({ name, node: shortText }) }),
   'volumes.moveBack': verb({ ...begins, params: v.strictObject({ name }) }),
   'volumes.cancel': verb({ ...begins, params: v.strictObject({ name }) }),
-  'volumes.restore': verb({ ...begins, params: v.strictObject({ name, copy: maybe, to: maybe, force: v.boolean() }) }),
+  'volumes.restore': verb({
+    ...begins,
+    params: v.strictObject({ name, copy: maybe, to: maybe, force: v.boolean(), all: v.optional(v.boolean()) }),
+  }),
   /** With `forExport`, the answer is null unless a task writes the data. */
   'volumes.copy': verb({
     ...forDeployers,

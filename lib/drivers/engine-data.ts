@@ -47,6 +47,23 @@ export interface PassReport {
   readonly failure?: { readonly why: string; readonly isFinal: boolean }
 }
 
+/** A file system. Two with the same size count as the same. */
+export interface DiskRoom {
+  readonly sizeBytes: number
+  /** What a transfer may still write. Negative if the disk's reserve is in use. */
+  readonly freeBytes: number
+}
+
+/** What a restore has to know of a node before it begins. */
+export interface DataSurvey {
+  /** For each place, the space that it takes. Null if it is missing. */
+  readonly places: readonly ({ readonly usedBytes: number; readonly disk: DiskRoom } | null)[]
+  /** The disk of new volumes. */
+  readonly engineDisk: DiskRoom
+  /** A running container that mounts a place, and is not a task of this node. */
+  readonly stranger?: string
+}
+
 interface Work {
   /** The id of a transfer or of a spare copy. */
   readonly id: string
@@ -62,6 +79,8 @@ export interface DataCalls {
     { readonly task: string; readonly spec: ResolvedServiceSpec['task']; readonly withVolumes?: true },
     readonly string[] | null,
   ]
+  /** Walks all files of the places. From level 6. */
+  surveyData: [Pick<Work, 'places'>, DataSurvey]
   /** Lets the holder of the offer read this pass. */
   offerPass: [Work & { readonly pass: number; readonly stillness: Stillness }, DataOffer]
   /** Begins the pass when the earlier ones have ended, if the leader then confirms it. */

@@ -26,6 +26,25 @@ export interface TransferPart {
   readonly labels?: Readonly<Record<string, string>>
   /** A restore writes over the data that is bound to the target. */
   readonly overwrites?: boolean
+  /** For a restore of some of a copy's parts: the position of this part in the copy. */
+  readonly index?: number
+}
+
+/**
+ * What the passes of a restore over existing data copy.
+ * - `fetch`: the copy to the target, while the tasks run.
+ * - `save`: the present data into the undo copy. Its last pass follows the stop of the tasks.
+ * - `write`: the new data over the present data.
+ * - `revert`: the undo copy over what `write` has left, after a failure or a cancellation.
+ */
+export type RestoreLeg = 'fetch' | 'save' | 'write' | 'revert'
+
+/** How a restore protects the data that it overwrites. */
+export interface Safeguards {
+  /** The copy is fetched into a volume of the target first. */
+  readonly isStaged: boolean
+  /** The sources that the undo copy holds. Empty if there is no undo copy. */
+  readonly saved: readonly string[]
 }
 
 export interface TransferPlan {
@@ -44,6 +63,10 @@ export interface TransferPlan {
   readonly keep?: number
   /** For a scheduled copy: the wall clock time at which it began. */
   readonly scheduledAtMs?: number
+  /** For a restore over existing data, from level 6. */
+  readonly safeguards?: Safeguards
+  /** For a restore: what its operator should know before a task stops. */
+  readonly warnings?: readonly string[]
 }
 
 /** The replicated record. */
@@ -63,6 +86,10 @@ export interface Transfer extends TransferPlan, InNamespace {
   readonly omissions?: readonly string[]
   /** While `starting`: the id of a task that has failed on the target. */
   readonly failedTask?: string
+  /** Set with `safeguards`. */
+  readonly leg?: RestoreLeg
+  /** How the restore ends after its `revert`. */
+  readonly outcome?: { readonly phase: 'failed' | 'cancelled'; readonly reason: string }
   readonly startedAtMs: number
   readonly phaseAtMs: number
 }

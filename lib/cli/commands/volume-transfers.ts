@@ -7,7 +7,9 @@ import { memory } from '../../base/size-text.js'
 import type { SpareCopy, TransferCall, VolumeTransfer } from '../../contract/transfers.js'
 import type { Volumes } from '../../contract/volumes.js'
 import { invalidOption } from '../../model/options.js'
+import { undoWords } from '../../model/restore.js'
 import { ageText } from '../../model/transfer.js'
+import { bindCommand } from '../../model/volume.js'
 import { refuseTerminal, writeBytes } from '../byte-output.js'
 import { type Act, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -19,7 +21,7 @@ import { removeEach } from './remove-each.js'
 export function addTransferCommands(add: (usage: string, words: string) => Command, act: Act): void {
   const detach = ['-d, --detach', 'do not wait'] as const
   const to = ['--to <node>', 'the node that gets the data'] as const
-  const force = ['-f, --force', 'replace data that is intact'] as const
+  const force = ['-f, --force', 'replace data that is intact, and keep it for a day if there is room'] as const
   add('move <volume>', 'move a volume or a bound directory to another node, with its tasks')
     .option(...to)
     .addOption(new Option('--cancel', 'end the move, copy or restore that is under way').conflicts(['to', 'back']))
@@ -35,6 +37,7 @@ export function addTransferCommands(add: (usage: string, words: string) => Comma
   add('discard <copy...>', 'delete spare copies').action(act(discard))
   add('restore <volume>', 'start its tasks on a copy')
     .option('--copy <id>', 'default: the newest')
+    .option('--all', "also restore the copy's other volumes that are intact")
     .option(...to)
     .option(...force)
     .option(...detach)
@@ -48,6 +51,7 @@ export function addTransferCommands(add: (usage: string, words: string) => Comma
     .option(...to)
     .option(...force)
     .option('--outside-links', 'accept symbolic links that lead outside the archive')
+    .option('-d, --detach', 'wait only for the upload')
     .action(act(importArchive))
 }
 
@@ -59,6 +63,7 @@ interface Flags {
   readonly cancel?: boolean
   readonly back?: boolean
   readonly force?: boolean
+  readonly all?: boolean
   readonly live?: boolean
   readonly outsideLinks?: boolean
 }
@@ -73,21 +78,33 @@ async function follow(
   const { volumes } = await session.cluster()
   const wait = async (): Promise<VolumeTransfer> => {
     using progress = new TransferProgress(session)
-    return await begin(volumes, { ...session.call, wait: detach !== true, onProgress: progress.onProgress }, progress)
+    const last = await begin(volumes, { ...session.call, wait: detach !== true, onProgress: progress.onProgress }, progress)
+    last.warnings?.forEach(progress.onWarning)
+    return last
   }
   const transfer = await wait()
   const { id, kind, to, phase, totalBytes } = transfer
   const names = transfer.volumes.join(', ')
   const done = `✔ ${names}: ${doneWords[kind]} ${to}${totalBytes > 0 ? `, ${memory(totalBytes)}` : ''}${kind === 'copy' ? `, as ${id}` : ''}`
   session.output.value(transfer, phase === 'done' ? done : `the ${kind} of ${names} to ${to} is ${phase}`, id)
+  if (kind === 'restore') sayOfRestore(session, transfer)
   if (kind !== 'copy' && phase === 'done') {
     const { items } = await volumes.copies(session.call)
-    sayKept(
-      session,
-      items.filter((each) => each.kind === 'replaced' && each.volumes.some((name) => transfer.volumes.includes(name))),
-    )
+    const kept = items.filter((each) => each.kind === 'replaced' && each.volumes.some((name) => transfer.volumes.includes(name)))
+    sayKept(session, kept)
+    const left = kind === 'restore' ? kept.find((each) => each.id === id) : undefined
+    const binds = left?.volumes.map((name) => `\`${bindCommand(name, left.nodeName)}\``)
+    if (binds !== undefined) session.output.say(`to undo this, scale its services to 0 and run ${binds.join(' and ')}`)
   }
   return exitCodes.done
+}
+
+function sayOfRestore({ output }: Session, { leg, reason, undo, untouched }: VolumeTransfer): void {
+  if (reason !== '') output.say(reason)
+  if (leg === 'revert') output.say('the earlier data will be put back; to give that up and restore on another node, cancel again')
+  else if (undo !== undefined) output.say(undoWords(undo))
+  else if (leg === 'fetch' || leg === 'save') output.say('skein volume copies lists the replaced data as `undo` once it is kept')
+  if (untouched !== undefined) output.say(`not changed: ${untouched.join(', ')}; --all restores every volume of the copy`)
 }
 
 /** Names the spare copies that stay until an operator deletes them. */
@@ -112,15 +129,17 @@ function copy(session: Session, name: string, flags: Flags): Promise<ExitCode> {
 }
 
 function restore(session: Session, name: string, flags: Flags): Promise<ExitCode> {
-  const { to, copy, force = false } = flags
-  return follow(session, flags, (volumes, o) => volumes.restore(name, { ...o, ...(to && { to }), ...(copy && { copy }), force }))
+  const { to, copy, all, force = false } = flags
+  return follow(session, flags, (volumes, o) =>
+    volumes.restore(name, { ...o, ...(to && { to }), ...(copy && { copy }), ...(all && { all }), force }),
+  )
 }
 
 async function importArchive(
   session: Session,
   name: string,
   file: string | undefined,
-  { to, force = false, outsideLinks = false }: Flags,
+  { to, force = false, outsideLinks = false, detach }: Flags,
 ) {
   const { world } = session
   const isStdin = file === undefined || file === '-'
@@ -133,7 +152,15 @@ async function importArchive(
     handle?.createReadStream({ highWaterMark: 1024 * 1024 }) ?? (input?.items as AsyncIterable<Uint8Array> | undefined) ?? []
   try {
     return await follow(session, {}, (volumes, _o, { onProgress, onBytes }) =>
-      volumes.import(name, archive, { ...session.call, ...(to && { to }), force, outsideLinks, onProgress, onBytes }),
+      volumes.import(name, archive, {
+        ...session.call,
+        ...(to && { to }),
+        ...(detach && { wait: false }),
+        force,
+        outsideLinks,
+        onProgress,
+        onBytes,
+      }),
     )
   } finally {
     input?.close()
@@ -185,6 +212,10 @@ async function copies(session: Session, name: string | undefined): Promise<ExitC
     { head: 'AGE', text: ({ takenAt }) => ageText(session.world.clock.wallMs() - takenAt.getTime()) },
     { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
     { head: 'VOLUMES', text: ({ volumes }) => volumes.join(', ') },
+    {
+      head: 'EXPIRES',
+      text: ({ expiresAt }) => (expiresAt ? `in ${ageText(expiresAt.getTime() - session.world.clock.wallMs())}` : ''),
+    },
   ]
   const all = await (await session.cluster()).volumes.copies(session.call)
   const items = all.items.filter(

@@ -3,7 +3,7 @@ import { lstatSync, readdirSync, rmdirSync, statfsSync, unlinkSync } from 'node:
 import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { Refusal } from './changes.js'
-import { bytesOf, syncFileSystem } from './walk.js'
+import { bytesOf, syncFileSystem, walk } from './walk.js'
 
 const mebibyte = 1024 * 1024
 /** The disk may also hold the peer's log and other tasks' data. This much stays free, or a twentieth of a small disk. */
@@ -30,10 +30,7 @@ export class Disk {
 
   /** @throws {Refusal} */
   demand(bytes: number, paths = this.#roots.map(nearestOf)): void {
-    const free = paths.map((path) => {
-      const { bavail, blocks, bsize } = statfsSync(path)
-      return Math.max(0, bavail * bsize - Math.min(reserveBytes, (blocks * bsize) / 20))
-    })
+    const free = paths.map((path) => Math.max(0, roomAt(path).freeBytes))
     if (bytes <= Math.max(...free)) return
     const [needed, left] = [Math.ceil(bytes / mebibyte), Math.floor(Math.max(...free) / mebibyte)]
     throw new Refusal(`the disk is full: ${needed} MiB more are needed, and ${left} MiB can be used; free some space there`)
@@ -74,6 +71,21 @@ export class Disk {
     if (!isSynced) await syncEach([...this.#unsynced])
     this.#unsynced.clear()
   }
+}
+
+/** The mover's own root lies on the engine's disk. */
+export function survey(roots: readonly string[], grafts: ReadonlyMap<string, string>) {
+  const places = roots.map((root) => (nearestOf(root) === root ? { usedBytes: 0, disk: roomAt(root) } : null))
+  for (const { entry, stats } of walk(roots, grafts)) {
+    const place = places[Number.parseInt(entry.path, 10)]
+    if (place && entry.type !== 'hard-link') place.usedBytes += Number(stats.blocks) * 512
+  }
+  return { places, engineDisk: roomAt('/') }
+}
+
+function roomAt(path: string | Buffer) {
+  const { bavail, blocks, bsize } = statfsSync(path)
+  return { sizeBytes: blocks * bsize, freeBytes: bavail * bsize - Math.min(reserveBytes, (blocks * bsize) / 20) }
 }
 
 function nearestOf(root: string): string | Buffer {

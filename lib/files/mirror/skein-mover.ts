@@ -9,7 +9,7 @@ import { pipeline } from 'node:stream/promises'
 import { type Attributes, findAttributes } from './attributes.js'
 import { type Change, changesIn, frameOf, framesOf, Refusal } from './changes.js'
 import { commandBytes, type MoverCommand, type RootLook } from './commands.js'
-import { removeTree } from './disk.js'
+import { removeTree, survey } from './disk.js'
 import { Picture } from './picture.js'
 import { Receiver } from './receiver.js'
 import { send } from './send.js'
@@ -69,6 +69,7 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): A
   }
   if (command.type === 'learn') picture = await Picture.of(input)
   if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(lookAt))) }
+  if (command.type === 'survey') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(survey(roots, grafts))) }
   if (command.type === 'clear') {
     // The walk refuses a root with another file system in it.
     for (const _found of walk(roots));

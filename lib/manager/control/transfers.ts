@@ -1,16 +1,18 @@
 /** The verbs that move, copy, export and restore the data of volumes. */
 
 import { randomUUID } from 'node:crypto'
-import { SkeinError } from '../../base/errors.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { homeOf as namespaceOfCaller } from '../../contract/principal.js'
 import type { SpareCopy, transferVerbs, VolumeTransfer } from '../../contract/transfers.js'
 import { frameOf } from '../../files/mirror/changes.js'
 import { holdsCopy } from '../../model/copy-volume.js'
+import { levelOf } from '../../model/level.js'
 import { volumeNameForm } from '../../model/mount.js'
 import { inNamespace, type Sight, sees } from '../../model/namespace.js'
+import { isMidway, legIdOf, noUndoWarning, safeguardsLevel } from '../../model/restore.js'
 import { isTerminal } from '../../model/task.js'
-import { isActive, type Spare, type Transfer, type TransferPlan } from '../../model/transfer.js'
+import { ageText, isActive, type Spare, type Transfer, type TransferPlan } from '../../model/transfer.js'
 import { dataWords, isPath, shellName, sourceOf, unscopedData } from '../../model/volume.js'
 import { isServing } from '../../orchestrator/task-facts.js'
 import { copyPlan, copyTargetFor, noOtherNode } from '../../orchestrator/volumes/plan-copies.js'
@@ -22,8 +24,9 @@ import { activeTransferOf, copiesOf, groupOf, isInUse, nodeOfSpare, tasksWithDat
 import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { presentSpares } from '../disks/present-spares.js'
-import { faultOfData, movePlan, refusal, restorePlan, returnPlan, sameNamespace, senderOf } from '../volumes/begin.js'
+import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from '../volumes/begin.js'
 import { bytesLeftIn, placesOf } from '../volumes/places.js'
+import { restorePlan } from '../volumes/restore-plan.js'
 import { destinationOf, seenPlaces } from '../volumes/seen-data.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
@@ -58,6 +61,12 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
     const order = { id, places: placesOf(spare), bytesMax: bytesLeftIn(view(), spare.namespace, [spare]) }
     return { spare, offer: () => engines.ask(spare.node, 'offerUpload', order, askWithinMs) }
   }
+  /** An upload that does not fit must not keep the disk full beside the running tasks. */
+  const dropIfFull = async ({ id, kind }: Spare, error: unknown): Promise<never> => {
+    if (kind === 'upload' && messageOf(error).includes('the disk is full'))
+      await world.store.submit([{ op: 'spare.drop', id, kind }], { by: 'leader' })
+    throw error
+  }
   return {
     'volumes.move': async ({ name: given, node }, context) => {
       const [name, to] = [bindingNamed(view(), context, given), findNode(view(), node)]
@@ -90,7 +99,9 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
       const { id = '' } = cancelled ?? activeTransferOf(view(), [name]) ?? {}
       if (id !== '') await submit([{ op: 'transfer.abandon', id, as: 'cancelled', reason: '' }], context)
       const transfer = view().transfer(id)
-      if (transfer?.phase === 'cancelled') return shown(view(), transfer)
+      if (transfer?.phase === 'cancelled' || transfer?.leg === 'revert') return shown(view(), transfer)
+      if (transfer !== undefined && isMidway(transfer))
+        throw refusal(`the ${dataWords(name)} is being overwritten, and its earlier data was not kept; let the restore end`)
       throw refusal(
         `the ${dataWords(name)} is not being copied; a move that has switched goes back with \`skein volume move ${shellName(name)} --back\``,
       )
@@ -137,17 +148,22 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
         return forExport || keep === undefined ? plan : { ...plan, keep }
       })
     },
-    'volumes.restore': async ({ name: given, copy, to, force }, context) => {
+    'volumes.restore': async ({ name: given, copy, to, force, all }, context) => {
       const name = bindingNamed(view(), context, given)
       const running = activeTransferOf(view(), [name])
-      if (running?.kind === 'restore' && (copy ?? running.spare) === running.spare) return shown(view(), running)
+      const isRepeated = running?.kind === 'restore' && running.leg !== 'revert' && (copy ?? running.spare) === running.spare
+      if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return shown(view(), running)
       return await begin(context, async (id) => {
         await awaitDeletions(name, context)
         const spare = copyNamed(view(), context, name, copy)
-        return await restorePlan(world, id, spare, {
-          to: nodeNamed(to ?? (spare.kind === 'upload' ? spare.node : undefined)),
-          force,
-        })
+        const target = nodeNamed(to ?? (spare.kind === 'upload' ? spare.node : undefined))
+        const plan = await restorePlan(world, id, spare, { name, to: target, force, all }).catch((error) =>
+          dropIfFull(spare, error),
+        )
+        const older = passedOver(world.store, name, copy, spare)
+        if (older === undefined) return plan
+        if (levelOf(view().cluster) < safeguardsLevel) throw refusal(`${older}; name it with --copy`)
+        return { ...plan, warnings: [...(plan.warnings ?? []), `${older}, and is restored instead`] }
       })
     },
     'volumes.transfer': async ({ id }, context) => {
@@ -174,6 +190,8 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
     async *'volumes.export'({ name: given, copy, live, have }, context) {
       const name = bindingNamed(view(), context, given)
       const spare = copy === undefined ? undefined : copyNamed(view(), context, name, copy)
+      const older = spare && passedOver(world.store, name, copy, spare)
+      if (older !== undefined) throw refusal(`${older}; name it with --copy`)
       const node = spare === undefined ? senderOf(view(), name).id : (nodeOfSpare(view(), spare)?.id ?? spare.node)
       const source = sourceOf(name)
       const place = spare === undefined ? { source } : placesOf(spare)[spare.sources.indexOf(source)]
@@ -197,7 +215,7 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
         missing('volume', given)
       const id = idFrom(context.requestId)
       const earlier = [...view().spares()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
-      const plan = await restorePlan(world, id, { names: [name], sources: [sourceOf(name)] }, { to: nodeNamed(to), force })
+      const plan = await restorePlan(world, id, { names: [name], sources: [sourceOf(name)] }, { name, to: nodeNamed(to), force })
       const isKept = earlier?.node === plan.to.node
       const drops: Op[] = earlier === undefined || isKept ? [] : [{ op: 'spare.drop', id: earlier.id, kind: earlier.kind }]
       const upload = isKept ? earlier.id : id
@@ -213,7 +231,9 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
     'volumes.feed': ({ id, offset, data }, context) =>
       once(context, async () => {
         const { spare, offer } = openUpload(context, id)
-        const sizeBytes = await bulk.write(await offer(), offset, [data], context.signal ?? never)
+        const sizeBytes = await bulk
+          .write(await offer(), offset, [data], context.signal ?? never)
+          .catch((error) => dropIfFull(spare, error))
         if (data.length > 0) return
         if (typeof sizeBytes !== 'number' || !Number.isSafeInteger(sizeBytes) || sizeBytes < 0)
           throw refusal('the upload is incomplete; repeat the command')
@@ -225,7 +245,7 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
         )
       }),
     'volumes.confirm': async ({ ref, id, pass }) => {
-      const [transfer, spare] = [view().transfer(id), view().spare(id)]
+      const [transfer, spare] = [[...view().transfers()].find((each) => legIdOf(each.id, each.leg) === id), view().spare(id)]
       if (pass === undefined) return spare?.isDropped === true && nodeOfSpare(view(), spare)?.id === ref
       return transfer !== undefined && isActive(transfer) && transfer.pass === pass && transfer.to.node === ref
     },
@@ -251,6 +271,33 @@ function copyNamed(view: View, sight: Sight, name: string, id = 'newest'): Spare
     : missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${dataWords(name)}`)
 }
 
+/** Says why the newest copy was asked for, but an older one was found. */
+function passedOver(store: ControlWorld['store'], name: string, asked: string | undefined, found: Spare): string | undefined {
+  const [newest = found] = (asked ?? 'newest') === 'newest' ? copiesOf(store.view(), name) : []
+  if (newest.id === found.id) return undefined
+  const away = `the newest copy of the ${dataWords(name)}, ${newest.id}, cannot be reached on ${newest.nodeName}`
+  return `${away}; the older copy ${found.id} is ${ageText(store.time.now() - found.atMs)} old`
+}
+
+/** The bindings in a restore's copy that it leaves alone. */
+function untouchedBy(view: View, { spare = '', names }: Transfer): readonly string[] {
+  const { names: all = [], sources = [] } = view.spare(spare) ?? {}
+  return all.filter((name) => !names.includes(name) && sources.includes(sourceOf(name)))
+}
+
+function shownOfRestore(view: View, transfer: Transfer): Partial<VolumeTransfer> {
+  const { id, leg, parts } = transfer
+  const [undo, untouched] = [view.spare(legIdOf(id, 'save')), untouchedBy(view, transfer).map(unscopedData)]
+  const isUnguarded = levelOf(view.cluster) < safeguardsLevel && parts.some(({ overwrites }) => overwrites)
+  const warnings = isUnguarded ? [noUndoWarning(`the cluster is below level ${safeguardsLevel}`)] : transfer.warnings
+  return {
+    ...(leg && isActive(transfer) && { leg }),
+    ...(warnings && { warnings }),
+    ...(untouched.length > 0 && { untouched }),
+    ...(undo?.isUndo && !undo.isDropped && { undo: shownSpare(undo) }),
+  }
+}
+
 function shown(view: View, transfer: Transfer): VolumeTransfer {
   const { id, kind, names, from, to, phase, copiedBytes, totalBytes, reason, failedTask, startedAtMs } = transfer
   const where = inNamespace(namespaceOfData(view, names[0] ?? ''))
@@ -264,13 +311,23 @@ function shown(view: View, transfer: Transfer): VolumeTransfer {
     to: to.nodeName,
     ...state,
     ...(transfer.omissions?.length && { omissions: transfer.omissions }),
+    ...(kind === 'restore' && shownOfRestore(view, transfer)),
     ...(transfer.scheduledAtMs !== undefined && { isScheduled: true }),
     startedAt: new Date(startedAtMs),
   }
 }
 
-function shownSpare({ id, namespace, kind, names, nodeName, sizeBytes, atMs }: Spare): SpareCopy {
+function shownSpare({ id, namespace, kind, names, nodeName, sizeBytes, atMs, isUndo, expiresAtMs }: Spare): SpareCopy {
   // The data of an earlier namespace keeps its full name.
   const volumes = namespace === undefined ? names : names.map(unscopedData)
-  return { id, ...inNamespace(namespace), kind: kind as SpareCopy['kind'], volumes, nodeName, sizeBytes, takenAt: new Date(atMs) }
+  return {
+    id,
+    ...inNamespace(namespace),
+    kind: isUndo ? 'undo' : (kind as SpareCopy['kind']),
+    volumes,
+    nodeName,
+    sizeBytes,
+    takenAt: new Date(atMs),
+    ...(expiresAtMs && { expiresAt: new Date(expiresAtMs) }),
+  }
 }

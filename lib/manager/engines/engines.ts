@@ -34,6 +34,7 @@ const sentence = v.pipe(
   words,
   v.transform((text) => text.slice(0, 1_000)),
 )
+const room = v.object({ sizeBytes: v.number(), freeBytes: v.number() })
 
 /** Workers are not trusted, and parts of their answers end up in specs. */
 const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCalls[M][1]> } = {
@@ -87,6 +88,11 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   removeVolume: v.null(),
   lookAtData: v.array(v.object({ state: v.picklist(['missing', 'empty', 'data']), identity: words, top: v.exactOptional(top) })),
   fetchImage: v.nullable(v.array(words)),
+  surveyData: v.object({
+    places: v.array(v.nullable(v.object({ usedBytes: size, disk: room }))),
+    engineDisk: room,
+    stranger: v.exactOptional(v.pipe(words, v.maxLength(256))),
+  }),
   offerPass: offerSchema,
   startPass: v.null(),
   readPass: v.object({

@@ -2,6 +2,7 @@ import { deferred } from '../../base/deferred.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
+import { legIdsOf } from '../../model/restore.js'
 import { withoutScopes } from '../../model/scope.js'
 import { isActive, type Spare, type Transfer } from '../../model/transfer.js'
 import { isCaughtUpAfter, opsAfterSetback, type TransferWork, workOf } from '../../orchestrator/volumes/work.js'
@@ -66,16 +67,17 @@ export class TransferKeeper implements Keeper {
     begin.resolve()
   }
 
-  async #tend({ id, from, to }: Transfer): Promise<void> {
+  async #tend(first: Transfer): Promise<void> {
+    const { id, from, to } = first
     const { store, clock, engines } = this.#world
     const { signal: stopping } = this.#stopping
     const count = { passes: 0, errors: 0 }
     for (let transfer = store.view().transfer(id); transfer && isActive(transfer); transfer = store.view().transfer(id)) {
       if (stopping.aborted) return
-      const [{ phase }, work, step] = [transfer, workOf(store.view(), transfer), new AbortController()]
+      const [{ phase, leg }, work, step] = [transfer, workOf(store.view(), transfer), new AbortController()]
       this.#steps.set(step, () => {
         const now = store.view().transfer(id)
-        return now?.phase !== phase || workOf(store.view(), now) !== work
+        return now?.phase !== phase || now.leg !== leg || workOf(store.view(), now) !== work
       })
       try {
         if (work === undefined || work === 'refresh') await pause(clock, refreshMs, step.signal)
@@ -93,14 +95,17 @@ export class TransferKeeper implements Keeper {
       }
     }
     // A node that does not answer ends an idle session by itself.
-    await Promise.allSettled([from, to].map(({ node }) => engines.ask(node, 'endData', { id }, askWithinMs, stopping)))
+    const end = (id: string) => [from, to].map(({ node }) => engines.ask(node, 'endData', { id }, askWithinMs, stopping))
+    await Promise.allSettled(legIdsOf(first).flatMap(end))
   }
 
   async #do(work: TransferWork, was: Transfer, count: { passes: number }, signal: AbortSignal): Promise<void> {
     if (work === 'prepare') return await prepare(this.#world, was, signal)
-    const [{ id }, pass] = [was, was.pass + 1]
+    const [{ id, leg = 'write' }, pass] = [was, was.pass + 1]
     await submitAll(this.#world, [{ op: 'transfer.pass', id, pass: was.pass }], signal)
-    const changedBytes = await runPass(this.#world, { ...was, pass }, signal)
+    const { changedBytes, totalBytes: sizeBytes } = await runPass(this.#world, { ...was, pass }, signal)
+    if (leg === 'fetch' || (leg !== 'write' && work === 'last-pass'))
+      return await submitAll(this.#world, [{ op: 'transfer.endLeg', id, pass, sizeBytes }], signal)
     if (work === 'last-pass') return await finish(this.#world, { ...was, pass }, signal)
     if (work === 'early-pass' && isCaughtUpAfter(this.#world.store.view(), was, ++count.passes, changedBytes))
       await submitAll(this.#world, [{ op: 'transfer.report', id, pass, isCaughtUp: true, reason: '' }], signal)

@@ -5,6 +5,7 @@ import { namespaceOf } from '../../model/namespace.js'
 import { ageText, coversNames, isActive, sharesName, type Transfer } from '../../model/transfer.js'
 import { dataWords, shellName } from '../../model/volume.js'
 import { overdueCopies, type Schedule, schedulesOf } from '../../orchestrator/volumes/schedules.js'
+import { endsOf } from '../../orchestrator/volumes/work.js'
 import { type BlobUse, blobUses, wordsOfUses } from '../../store/nouns/blob/queries.js'
 import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfSpare } from '../../store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
@@ -77,7 +78,7 @@ function newestCopyWords(view: Facts['view'], name: string, nowMs: number): stri
 }
 
 function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: readonly Schedule[]): Found | undefined {
-  const { kind, phase, names, from, to, reason, phaseAtMs, scheduledAtMs } = transfer
+  const { kind, phase, names, to, reason, phaseAtMs, scheduledAtMs } = transfer
   const [name = ''] = names
   const data = `${dataWords(name)}${transfer.namespace === undefined ? '' : ` in namespace ${transfer.namespace}`}`
   const common = { severity: 'warning', scope: namespaceOf(transfer), sinceMs: phaseAtMs, detail: reason } as const
@@ -101,7 +102,7 @@ function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: reado
       title: `The ${kind} of the ${data} to ${to.nodeName} has failed`,
       remedy: 'mend that, and repeat the command',
     }
-  const absent = [from, to].filter(({ node }) => view.node(node)?.state === 'down')
+  const absent = endsOf(transfer).filter(({ node }) => view.node(node)?.state === 'down')
   if (!isActive(transfer)) return undefined
   if (absent.length === 0) {
     const isHeld = phase === 'copying' && reason.startsWith('waits') && nowMs - phaseAtMs >= heldTransferMs

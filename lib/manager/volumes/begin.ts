@@ -1,24 +1,23 @@
 /** Turns an operator's request into the plan of a transfer, or refuses it. It asks the engines, and changes nothing. */
 import { SkeinError } from '../../base/errors.js'
 import type { Node } from '../../model/node.js'
-import { withServiceFacts } from '../../model/task-templates.js'
-import { isWithin, type Spare, type TransferPart, type TransferPlan } from '../../model/transfer.js'
-import { dataWords, isPath, shellName, sourceOf } from '../../model/volume.js'
+import type { TransferPlan } from '../../model/transfer.js'
+import { dataWords, shellName, sourceOf } from '../../model/volume.js'
 import { refOf } from '../../orchestrator/volumes/plan-copies.js'
-import { absenceOf, followersOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../orchestrator/volumes/targets.js'
+import { absenceOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../orchestrator/volumes/targets.js'
 import { refuseBusy } from '../../store/nouns/transfer/ends.js'
 import { checkPlan, taken } from '../../store/nouns/transfer/ops.js'
-import { closureOf, groupOf, nodeOfSpare, occupantOf, sourcesWithData } from '../../store/nouns/transfer/queries.js'
+import { occupantOf, sourcesWithData } from '../../store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import type { ControlWorld } from '../control/world.js'
 import { lookUpMs } from '../engines/engines.js'
 import { judgeData } from './verdict.js'
 
-type World = Pick<ControlWorld, 'store' | 'engines'>
+export type World = Pick<ControlWorld, 'store' | 'engines'>
 
 /** A look at a path starts a container. */
-const lookWithinMs = 50_000
+export const lookWithinMs = 50_000
 
 export function refusal(words: string): SkeinError {
   return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer' })
@@ -95,60 +94,6 @@ export async function movePlan(
   })
 }
 
-interface RestoreWish {
-  readonly to: Node | undefined
-  readonly force: boolean
-}
-
-/** @param spare An upload that does not exist yet has no node. */
-export async function restorePlan(
-  world: World,
-  id: string,
-  spare: Pick<Spare, 'names' | 'sources'> & Partial<Spare>,
-  { to, force }: RestoreWish,
-): Promise<TransferPlan> {
-  const view = world.store.view()
-  const [name = ''] = spare.names
-  const keeper = spare.id === undefined ? undefined : nodeOfSpare(view, spare as Spare)
-  const absence = spare.id === undefined ? undefined : keeper === undefined ? `${spare.nodeName} is gone` : absenceOf(keeper)
-  if (absence !== undefined) throw refusal(`the copy ${spare.id} cannot be read: ${absence}`)
-  const found = view.node(homeOf(view, name)?.node ?? '')
-  const home = found?.state === 'down' ? undefined : found
-  const isCopied = (each: string): boolean => spare.sources.some((source) => isWithin(sourceOf(each), source))
-  const names = sameNamespace(view, name, closureOf(view, spare.names, homeOf(view, name)?.node ?? '').filter(isCopied))
-  refuseBusy(view, names)
-  const isHome = (source: string, node: Node): boolean =>
-    names.some((each) => isWithin(sourceOf(each), source) && homeOf(view, each)?.node === node.id)
-  if (home !== undefined && !force && view.volume(name)?.awaits !== 'restore') {
-    const places = spare.sources.filter((source) => isHome(source, home)).map((source) => ({ source }))
-    const intact = (await world.engines.ask(home.id, 'lookAtData', { places }, lookWithinMs)).findIndex(
-      ({ state }) => state === 'data',
-    )
-    if (intact >= 0) throw taken(places[intact]?.source ?? '', home.name, 'replace its data with --force')
-  }
-  const able = targetsFor(view, names, undefined)
-  const preferred = [home, keeper].flatMap((node) => able.filter((each) => each.id === node?.id))
-  const candidates = able.length === 0 ? [...view.nodes()] : preferred[0] === home && home ? [home] : [...preferred, ...able]
-  return await firstOf(name, to ? [to] : candidates, async (target) => {
-    const left = home && home.id !== target.id ? groupOf(view, names, home.id).find((each) => !names.includes(each)) : undefined
-    if (left !== undefined) throw refusal(`the tasks also need the ${dataWords(left)}, which is on ${home?.name}; restore there`)
-    const parts = spare.sources.map(
-      (source): TransferPart => ({ source, labels: labelsOf(view, source), overwrites: isHome(source, target) }),
-    )
-    const plan: TransferPlan = {
-      id,
-      kind: 'restore',
-      names,
-      parts,
-      from: refOf(keeper ?? target),
-      to: refOf(target),
-      ...(spare.id && { spare: spare.id }),
-    }
-    await checkTarget(world, plan, target)
-    return plan
-  })
-}
-
 export function returnPlan(view: View, id: string, name: string): TransferPlan {
   const [spare] = [...view.spares()]
     .filter(({ kind, names, isDropped }) => kind === 'source' && !isDropped && names.includes(name))
@@ -170,7 +115,11 @@ export function returnPlan(view: View, id: string, name: string): TransferPlan {
   }
 }
 
-async function firstOf(name: string, nodes: readonly Node[], plan: (node: Node) => Promise<TransferPlan>): Promise<TransferPlan> {
+export async function firstOf(
+  name: string,
+  nodes: readonly Node[],
+  plan: (node: Node) => Promise<TransferPlan>,
+): Promise<TransferPlan> {
   let first: unknown
   for (const node of nodes.slice(0, 5)) {
     try {
@@ -182,7 +131,7 @@ async function firstOf(name: string, nodes: readonly Node[], plan: (node: Node) 
   throw first ?? refusal(`no other node can take the ${dataWords(name)}`)
 }
 
-async function checkTarget({ store, engines }: World, plan: TransferPlan, target: Node) {
+export async function checkTarget({ store, engines }: World, plan: TransferPlan, target: Node) {
   const view = store.view()
   const { names, parts, kind, spare } = plan
   const [name = ''] = names
@@ -204,13 +153,4 @@ async function checkTarget({ store, engines }: World, plan: TransferPlan, target
   const full = places.find((_place, index) => looks[index]?.state !== 'missing' && looks[index]?.state !== 'empty')
   if (full !== undefined) throw taken(full.source, target.name)
   return looks
-}
-
-/** The labels that a task would have given the volume. */
-function labelsOf(view: View, source: string): Readonly<Record<string, string>> {
-  const [slot] = isPath(source) ? [] : followersOf(view, [source])
-  const spec = slot && view.spec(slot.service, slot.specVersion)
-  const mount = spec && withServiceFacts(spec).mounts?.find((each) => each.type === 'volume' && each.source === source)
-  const labels = mount?.type === 'volume' ? mount.labels : undefined
-  return Object.fromEntries(Object.entries(labels ?? {}).filter(([key]) => !key.startsWith('skein.')))
 }

@@ -23,7 +23,9 @@ export function homesNote(view: View, task: Task, reason: string): string {
     return `${notes.join('')}; the backup does not say where the data is: name its node with \`${bindCommand(stuck.volume)}\`, with --empty to start without it`
   const first = away === undefined ? '' : `bring ${away.nodeName} back, or `
   const command = bindCommand(stuck.volume, away === undefined ? homes[0]?.nodeName : undefined)
-  return `${notes.join('')}; ${first}copy the data and run \`${command}\`, with --empty to start without it`
+  const isLost = (view.node(stuck.node)?.state ?? 'down') === 'down'
+  const archive = isLost ? `; \`skein volume import ${shellName(stuck.volume)} FILE\` takes an archive of it` : ''
+  return `${notes.join('')}; ${first}copy the data and run \`${command}\`, with --empty to start without it${archive}`
 }
 
 /** Offers the source of a move, or the newest copy, to a task whose data is out of reach. skein never falls back to a copy by itself. */
@@ -34,10 +36,16 @@ export function copyNote(view: View, task: Task, nowMs: number): string {
     const source = [...view.spares()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))
     if (source !== undefined && view.node(source.node)?.state === 'ready')
       return `; ${source.nodeName} keeps the ${dataWords(volume)} as it was before its move: \`skein volume move ${shellName(volume)} --back\` starts from it, without the later changes`
+    const undos =
+      view.volume(volume)?.awaits === 'restore' ? [...view.spares()].filter((each) => each.isUndo && !each.isDropped) : []
+    const [undo] = undos.filter(({ names }) => names.includes(volume)).sort((a, b) => b.atMs - a.atMs)
+    if (undo !== undefined && !isLost)
+      return `; \`skein volume restore ${shellName(volume)} --copy ${undo.id}\` brings back the data of ${ageText(nowMs - undo.atMs)} ago`
     const copy = copiesOf(view, volume).find((each) => nodeOfSpare(view, each)?.state === 'ready')
     if (copy === undefined) continue
     const command = `skein volume restore ${shellName(volume)}`
-    return `; the newest copy of the ${dataWords(volume)} is ${ageText(nowMs - copy.atMs)} old, on ${copy.nodeName}: \`${command}\` starts from it, without the later changes`
+    const reach = copy === copiesOf(view, volume)[0] ? '' : ' that can be reached'
+    return `; the newest copy of the ${dataWords(volume)}${reach} is ${ageText(nowMs - copy.atMs)} old, on ${copy.nodeName}: \`${command}\` starts from it, without the later changes`
   }
   return ''
 }

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
 import type { AskTask } from '../../contract/peers/task-access.js'
 import { levelOf } from '../../model/level.js'
+import { isMidway } from '../../model/restore.js'
 import { taskId } from '../../model/task.js'
 import type { Transfer } from '../../model/transfer.js'
 import { dataWords, isPath, unseenMark } from '../../model/volume.js'
@@ -15,7 +16,7 @@ import { copiesDisplacedBy } from '../../store/nouns/transfer/queries.js'
 import type { Store } from '../../store/store.js'
 import type { Engines } from '../engines/engines.js'
 import { faultOfData } from './begin.js'
-import { bytesLeftIn, receivedPlacesOf, sentPlacesOf } from './places.js'
+import { bytesLeftIn, routeOf } from './places.js'
 import { fetchWithinMs, seenPlaces } from './seen-data.js'
 import { mayBeSame } from './verdict.js'
 
@@ -75,16 +76,24 @@ async function runBefore(
   if (code !== 0) throw new Hopeless(`backup.before exited with code ${code}${last && `: ${last}`}`)
 }
 
-/** Resolves with the bytes that had changed. `transfer.pass` is the number that this leader has taken. */
-export async function runPass(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<number> {
+/** Resolves with the size of the data and of its changes. `transfer.pass` is the number that this leader has taken. */
+export async function runPass(
+  world: PassWorld,
+  transfer: Transfer,
+  signal: AbortSignal,
+): Promise<{ readonly changedBytes: number; readonly totalBytes: number }> {
   const { store, engines } = world
-  const { id, kind, names, parts, from, to, pass, phase, namespace } = transfer
-  if (kind === 'return' || parts.length === 0) return 0
+  const { kind, names, parts, to, pass, phase, namespace, leg } = transfer
+  const { id, from, ...route } = routeOf(transfer)
+  if (kind === 'return' || parts.length === 0) return { changedBytes: 0, totalBytes: 0 }
+  // A cancelled `write` may still be writing.
+  if (leg === 'revert') await engines.ask(to.node, 'endData', { id: transfer.id }, askWithinMs, signal)
   const fault = kind === 'restore' ? undefined : await faultOfData(world, names, from.node, false)
   if (fault !== undefined) throw new Hopeless(fault)
-  const stillness = phase !== 'syncing' || kind === 'restore' ? 'running' : kind === 'copy' ? 'paused' : 'stopped'
-  const sent = await seenPlaces(world, { ...from, names }, sentPlacesOf(transfer), signal)
-  const received = await seenPlaces(world, { ...to, names }, receivedPlacesOf(transfer), signal)
+  const stillness =
+    phase !== 'syncing' || (kind === 'restore' && leg !== 'save') ? 'running' : kind === 'copy' ? 'paused' : 'stopped'
+  const sent = await seenPlaces(world, { ...from, names }, route.sent, signal)
+  const received = await seenPlaces(world, { ...to, names }, route.received, signal)
   const offer = await engines.ask(from.node, 'offerPass', { id, pass, places: sent.places, stillness }, askWithinMs, signal)
   if (offer.node !== from.node) throw new Hopeless(`${from.nodeName} offers another node's data`)
   const bytesMax = kind === 'copy' ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
@@ -98,12 +107,23 @@ export async function runPass(world: PassWorld, transfer: Transfer, signal: Abor
       signal,
     )
     if (failure !== undefined) throw new (failure.isFinal ? Hopeless : Error)(failure.why)
-    const now = store.view().transfer(id)
+    const now = store.view().transfer(transfer.id)
     if (totalBytes > 0 && (now?.copiedBytes !== doneBytes || now.totalBytes !== totalBytes))
-      await submitAll(world, [{ op: 'transfer.report', id, pass, copiedBytes: doneBytes, totalBytes, reason: '' }], signal)
+      await submitAll(
+        world,
+        [{ op: 'transfer.report', id: transfer.id, pass, copiedBytes: doneBytes, totalBytes, reason: '' }],
+        signal,
+      )
     if (changedBytes === undefined) continue
-    await warnOf(world, id, [...sent.warnings, ...received.warnings, ...(warning === undefined ? [] : [warning])], signal)
-    return changedBytes
+    // What the undo copy lacks is still worth knowing after the later legs.
+    const earlier = isMidway(transfer) ? (transfer.omissions ?? []) : []
+    await warnOf(
+      world,
+      transfer.id,
+      [...earlier, ...sent.warnings, ...received.warnings, ...(warning === undefined ? [] : [warning])],
+      signal,
+    )
+    return { changedBytes, totalBytes }
   }
 }
 

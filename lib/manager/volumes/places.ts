@@ -2,7 +2,8 @@
 
 import type { DataPlace } from '../../drivers/engine-data.js'
 import { copyVolumeOf } from '../../model/copy-volume.js'
-import { liesApart, type Spare, type Transfer } from '../../model/transfer.js'
+import { legIdOf } from '../../model/restore.js'
+import { liesApart, type NodeRef, type Spare, type Transfer, type TransferPlan } from '../../model/transfer.js'
 import { quotaOf } from '../../store/nouns/namespace/quotas.js'
 import { sparesIn } from '../../store/nouns/transfer/queries.js'
 import type { View } from '../../store/view.js'
@@ -11,13 +12,34 @@ export function placesOf(spare: Pick<Spare, 'id' | 'kind' | 'sources'>): readonl
   return spare.sources.map((source, part) => (liesApart(spare) ? { source: copyVolumeOf(spare.id), part } : { source }))
 }
 
-export function sentPlacesOf({ spare: id, parts }: Transfer): readonly DataPlace[] {
-  const sources = parts.map(({ source }) => source)
-  return placesOf({ id: id ?? '', kind: id === undefined ? 'source' : 'copy', sources })
+/** What the present pass of a transfer reads, and what it writes on the target. */
+export interface Route {
+  /** The id under which the nodes know the pass. */
+  readonly id: string
+  readonly from: NodeRef
+  readonly sent: readonly DataPlace[]
+  readonly received: readonly DataPlace[]
 }
 
-export function receivedPlacesOf({ id, kind, parts }: Transfer): readonly DataPlace[] {
-  return kind === 'copy' ? placesOf({ id, kind, sources: parts.map(({ source }) => source) }) : parts
+export function routeOf(transfer: Transfer): Route {
+  const { kind, parts, from, to, leg, safeguards: { isStaged = false, saved = [] } = {} } = transfer
+  const [id, sources] = [legIdOf(transfer.id, leg), parts.map(({ source }) => source)]
+  if (leg === 'save' || leg === 'revert') {
+    const undo = placesOf({ id: legIdOf(transfer.id, 'save'), kind: 'copy', sources: saved })
+    const bound = saved.map((source) => ({ source, overwrites: true }))
+    return leg === 'save' ? { id, from: to, sent: bound, received: undo } : { id, from: to, sent: undo, received: bound }
+  }
+  if (leg === 'write' && isStaged)
+    return { id, from: to, sent: placesOf({ id: legIdOf(transfer.id, 'fetch'), kind: 'copy', sources }), received: parts }
+  const received = kind === 'copy' || leg === 'fetch' ? placesOf({ id, kind: 'copy', sources }) : parts
+  return { id, from, sent: originOf(transfer), received }
+}
+
+/** Where the data lies on the node `from`. */
+export function originOf({ spare, parts }: TransferPlan): readonly DataPlace[] {
+  return parts.map(({ source, index }, at) =>
+    spare === undefined ? { source } : { source: copyVolumeOf(spare), part: index ?? at },
+  )
 }
 
 /** Undefined without a quota. @param leaving The spare copies that the new one replaces. */

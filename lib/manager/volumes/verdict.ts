@@ -1,6 +1,6 @@
 /** Decides whether a task may mount what its node has under the name of a volume, or at a path. Pure. */
 import type { DataFinding } from '../../drivers/engine-store.js'
-import { bindCommand, dataWords, isPath, unseenMark, type VolumeBinding } from '../../model/volume.js'
+import { bindCommand, dataWords, isPath, shellName, unseenMark, type VolumeBinding } from '../../model/volume.js'
 
 export interface Copy {
   readonly node: string
@@ -48,13 +48,13 @@ function judgeUsed({ binding: { name, mark }, here: { nodeName, finding } }: Dat
   if (finding.state === 'unknown' || (finding.state === 'missing' && mark === unseenMark)) return go
   if (finding.state === 'missing')
     return wait(
-      `the ${dataWords(name)} is missing on ${nodeName}; restore it there and run \`${command}\`, or start without its data with \`${command} --empty\``,
+      `the ${dataWords(name)} is missing on ${nodeName}; run \`skein volume import ${shellName(name)} FILE\`, or restore it there and run \`${command}\`, or start without its data with \`${command} --empty\``,
     )
   if (mark === finding.mark) return go
   // Editors, builds and restores replace files and directories, so only an empty replacement is suspicious.
   if (mayBeSame(mark, finding.mark) || (isPath(name) && !finding.isEmpty)) return { type: 'go', mark: finding.mark }
   return wait(
-    `the ${dataWords(name)} on ${nodeName} is not the one that had the data; restore the data and run \`${command}\`, or start with what it holds with \`${command} --empty\``,
+    `the ${dataWords(name)} on ${nodeName} is not the one that had the data; run \`skein volume import ${shellName(name)} FILE --force\`, or restore the data and run \`${command}\`, or start with what it holds with \`${command} --empty\``,
   )
 }
 

@@ -27,6 +27,8 @@ function planSpare(view: View, spare: Spare, nowMs: number): PlanStep {
   const isLost = kind === 'copy' || kind === 'upload' ? isDropped && !nodeOfSpare(view, spare) : view.node(node) === undefined
   if (isLost) return only({ op: 'spare.forget', id })
   if (isDropped || isInUse(view, spare)) return nothing
+  // After a restore that was given up midway, the undo copy is the only whole state of the data.
+  if (spare.isUndo && names.some((name) => view.volume(name)?.awaits === 'restore')) return nothing
   if (expiresAtMs !== undefined)
     return expiresAtMs <= nowMs ? only({ op: 'spare.drop', id, kind }) : { ops: [], wakeAtMs: expiresAtMs }
   if (kind !== 'source' || activeTransferOf(view, names)?.kind === 'restore') return nothing

@@ -2,10 +2,12 @@
  * Takes each transfer through its phases. Before the switch the source is the truth, so every fault leads back to it. After the
  * switch the target is the truth, and only an operator goes back. Pure.
  */
+
+import { legIdOf, warnedMs } from '../../model/restore.js'
 import { isUnderWay } from '../../model/rollout.js'
 import { isTerminal, type Task, taskId } from '../../model/task.js'
 import { isActive, isHolding, type Transfer } from '../../model/transfer.js'
-import { dataWords } from '../../model/volume.js'
+import { dataWords, shellName } from '../../model/volume.js'
 import type { Op } from '../../store/command.js'
 import { awaitedTasks, isReleasable, leftBehindBy, tasksWithData } from '../../store/nouns/transfer/queries.js'
 import type { View } from '../../store/view.js'
@@ -28,7 +30,7 @@ export function* planTransfers(view: View, nowMs: number): Generator<PlanStep, v
     const transfer = view.transfer(id)
     if (transfer === undefined) continue
     const step = isActive(transfer)
-      ? { ops: activeOps(view, transfer, nowMs), wakeAtMs: undefined }
+      ? { ops: activeOps(view, transfer, nowMs), wakeAtMs: warnedUntil(transfer, nowMs) }
       : planAfter(view, transfer, nowMs)
     const stops = step.ops.some((op) => op.op === 'transfer.step' && op.to === 'stopping')
     if (mayStop || !stops) yield step
@@ -85,7 +87,15 @@ function hasBegun({ observed, desired }: Task): boolean {
   return desired === 'running' && observed !== 'preparing'
 }
 
-function obstacleToStop(view: View, { kind, names }: Transfer, nowMs: number): string | undefined {
+function warnedUntil({ warnings, safeguards, phase, phaseAtMs }: Transfer, nowMs: number): number | undefined {
+  return warnings && safeguards && phase === 'copying' && nowMs < phaseAtMs + warnedMs ? phaseAtMs + warnedMs : undefined
+}
+
+function obstacleToStop(view: View, transfer: Transfer, nowMs: number): string | undefined {
+  const { id, kind, names } = transfer
+  if (warnedUntil(transfer, nowMs) !== undefined)
+    return `waits ${warnedMs / 1000} s after its warning; \`skein volume move ${shellName(names[0] ?? '')} --cancel\` ends it`
+  if (view.spare(legIdOf(id, 'save'))?.isDropped) return 'waits for the room that an incomplete copy takes'
   const running = tasksWithData(view, names).filter((task) => isServing(task) && view.node(task.node ?? '')?.state !== 'down')
   const job = running.find((task) => isJobTask(view, task))
   if (job !== undefined) return `waits for ${nameOfTask(view, job)} to end`
@@ -111,6 +121,11 @@ function planAfter(view: View, transfer: Transfer, nowMs: number): PlanStep {
     return { ops: isOver ? [{ op: 'transfer.forget', id }] : [], wakeAtMs: undefined }
   }
   const trial = trialOf(view, names, phaseAtMs, nowMs)
+  if (trial.state === 'open' && trial.lacksOtherData && transfer.kind === 'restore') {
+    // The operator's next command brings the other data, so this command has to return.
+    const note: Op = { op: 'transfer.report', id, pass: pass + 1, reason: trial.why }
+    return { ops: [{ op: 'transfer.step', id, from: phase, to: 'done' }, note], wakeAtMs: undefined }
+  }
   if (trial.state === 'open') {
     const failedTask = trial.failed && taskId(trial.failed)
     const isKnown = trial.why === transfer.reason && (failedTask ?? transfer.failedTask) === transfer.failedTask

@@ -1,8 +1,9 @@
 /** Decides whether the tasks have proved healthy with data that has come to their node. Pure. */
 import { isFailing } from '../../model/health.js'
 import { endedWithNode, isTerminal, type Task } from '../../model/task.js'
+import { dataWords, waitsForData } from '../../model/volume.js'
 import { tasksWithData, usesData } from '../../store/nouns/transfer/queries.js'
-import { homeOf } from '../../store/nouns/volume/queries.js'
+import { homeOf, homesOfTask } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { policyOf } from '../rollout/policy.js'
 import { endedByItself, isMeantToRun, isServing } from '../task-facts.js'
@@ -11,7 +12,13 @@ import { followersOf } from './targets.js'
 export type Trial =
   /** `idle`: no task is meant to run with the data. */
   | { readonly state: 'healthy' | 'idle' }
-  | { readonly state: 'open'; readonly why: string; readonly failed?: Task; readonly wakeAtMs?: number }
+  | {
+      readonly state: 'open'
+      readonly why: string
+      readonly failed?: Task
+      readonly wakeAtMs?: number
+      readonly lacksOtherData?: true
+    }
 
 /** @param sinceMs When the data came. */
 export function trialOf(view: View, names: readonly string[], sinceMs: number, nowMs: number): Trial {
@@ -30,12 +37,24 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
     const wakeAtMs = Math.max(...wanted.map((task) => task.observedAtMs + watchMs(view, task)))
     return wakeAtMs <= nowMs ? { state: 'healthy' } : { state: 'open', why: '', wakeAtMs }
   }
+  const lacking = otherDataLackedBy(view, unwell, names, node.id)
+  if (lacking !== undefined) {
+    const why = `${nameOfTask(view, unwell)} still waits for its ${dataWords(lacking)}; restore or import that too`
+    return { state: 'open', why, lacksOtherData: true }
+  }
   const isFault = (task: Task): boolean => endedByItself(task) && task.observed !== 'complete' && !endedWithNode(task)
   const failed = ran.findLast((task) => task.service === unwell.service && task.slot === unwell.slot && isFault(task))
   if (failed !== undefined)
     return { state: 'open', why: `${nameOfTask(view, failed)} failed on ${node.name}: ${failed.message}`, failed }
   const state = isTerminal(unwell.observed) ? 'about to start' : unwell.observed
   return { state: 'open', why: `${nameOfTask(view, unwell)} is ${state}` }
+}
+
+/** A binding besides `names` that keeps the task from starting on the node. */
+function otherDataLackedBy(view: View, task: Task, names: readonly string[], node: string): string | undefined {
+  const refusal = task.observed === 'preparing' && waitsForData(task.message) ? task.message.replaceAll(';', ' ') : ''
+  const others = homesOfTask(view, task).filter(({ volume }) => !names.includes(volume))
+  return others.find((home) => home.node !== node || refusal.includes(`${dataWords(home.volume)} `))?.volume
 }
 
 /** A task with a health check is `running` only once it has passed. Any other task has to last as long as in a rollout. */

@@ -1,4 +1,6 @@
 /** What the nodes have to do for a transfer now, and what follows from their answers. The leader's keeper carries it out. Pure. */
+
+import { canRevert, isMidway, noUndoWarning } from '../../model/restore.js'
 import { isTerminal } from '../../model/task.js'
 import { isActive, type Transfer } from '../../model/transfer.js'
 import type { Op } from '../../store/command.js'
@@ -19,9 +21,9 @@ const interruptionsMax = 3
 /** With pauses that double from a second, this covers the restart of an engine. */
 export const errorsInARowMax = 6
 
-/** The nodes that take part. A return needs nothing from the node that it leaves. */
-export function endsOf({ kind, from, to }: Transfer) {
-  return kind === 'return' ? [to] : [from, to]
+/** The nodes that take part. A return needs nothing from the node that it leaves, nor a restore from a copy that it has fetched. */
+export function endsOf({ kind, from, to, leg, safeguards }: Transfer) {
+  return kind === 'return' || leg === 'revert' || (safeguards?.isStaged && leg !== 'fetch') ? [to] : [from, to]
 }
 
 export function absentEndOf(view: View, transfer: Transfer): string | undefined {
@@ -52,14 +54,15 @@ export function workOf(view: View, transfer: Transfer): TransferWork | undefined
 }
 
 /** Data that is in use cannot be overwritten early. */
-export function hasEarlyPasses({ kind, parts }: Transfer): boolean {
+export function hasEarlyPasses({ kind, parts, leg }: Transfer): boolean {
+  if (leg === 'fetch' || leg === 'save') return true
   return kind !== 'return' && parts.length > 0 && !parts.some(({ overwrites }) => overwrites)
 }
 
 /** @param passes The early passes that this leader has seen end. */
-export function isCaughtUpAfter(view: View, { kind, names }: Transfer, passes: number, changedBytes: number): boolean {
+export function isCaughtUpAfter(view: View, { kind, names, leg }: Transfer, passes: number, changedBytes: number): boolean {
   const isUnused = tasksWithData(view, names).every(({ observed }) => isTerminal(observed))
-  return kind === 'restore' || isUnused || changedBytes <= caughtUpBytes || passes >= earlyPassesMax
+  return (kind === 'restore' && leg !== 'save') || isUnused || changedBytes <= caughtUpBytes || passes >= earlyPassesMax
 }
 
 export interface Setback {
@@ -71,8 +74,13 @@ export interface Setback {
 
 /** Stopped tasks do not wait for a second attempt, unless their data is being overwritten. */
 export function opsAfterSetback(transfer: Transfer, { why, isFinal, errorsInARow }: Setback): readonly Op[] {
-  const { id, pass, phase } = transfer
-  if (isFinal || errorsInARow >= errorsInARowMax) return [{ op: 'transfer.abandon', id, as: 'failed', reason: why }]
+  const { id, pass, phase, leg } = transfer
+  if (isFinal && leg === 'save' && phase === 'copying')
+    return [{ op: 'transfer.forgoUndo', id, pass, warning: noUndoWarning(why) }]
+  // Without a way back, only another attempt can make the data whole.
+  const mustGoOn = leg === 'revert' || (isMidway(transfer) && !canRevert(transfer) && !isFinal)
+  if (!mustGoOn && (isFinal || errorsInARow >= errorsInARowMax))
+    return [{ op: 'transfer.abandon', id, as: 'failed', reason: why }]
   if (phase === 'syncing' && hasEarlyPasses(transfer)) return opsToResume(transfer, why)
   return [{ op: 'transfer.report', id, pass, reason: `tries again: ${why}` }]
 }

@@ -54,6 +54,10 @@ export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, con
         if (data === undefined) return { state: 'missing', identity: '' }
         return { state: isPath(source) && data.isEmpty ? 'empty' : 'data', identity: String(data.id) }
       }),
+    surveyData: async ({ places }) => {
+      const disk = { sizeBytes: 1e9, freeBytes: host.isFull ? 0 : 1e8 }
+      return { places: places.map(({ source }) => (engine.data.has(source) ? { usedBytes: 1e6, disk } : null)), engineDisk: disk }
+    },
     offerPass: async ({ places: [place] }) => {
       const [ticket, { peer }] = [String(world.serial()), host]
       offered.set(ticket, () => (host.peer === peer ? place?.source : undefined))

@@ -5,12 +5,12 @@ import type { RootLook } from '../../../files/mirror/commands.js'
 import { copyVolumeOf, noteVolumeOf } from '../../../model/copy-volume.js'
 import { isWithin } from '../../../model/transfer.js'
 import { isPath } from '../../../model/volume.js'
-import type { DataCalls, DataPlace } from '../../engine-data.js'
-import { volumeLabel } from '../labels.js'
+import type { DataCalls, DataPlace, DataSurvey } from '../../engine-data.js'
+import { label, volumeLabel } from '../labels.js'
 import { removeVolume } from '../volume-mounts.js'
 import { Incoming } from './incoming.js'
 import { Outgoing } from './outgoing.js'
-import { containersAt, findVolume, nameOf, volumeAt } from './places.js'
+import { containersAt, findVolume, nameOf, requireVolumes, volumeAt } from './places.js'
 import { Session, type SessionWorld } from './session.js'
 import { Upload } from './upload.js'
 
@@ -28,6 +28,7 @@ export class DockerData {
 
   readonly calls: Calls = {
     lookAtData: ({ places }, signal) => this.#look(places, signal),
+    surveyData: ({ places }, signal) => this.#survey(places, signal),
     offerPass: async ({ id, places, pass, stillness }) => {
       const session = this.#session(`${id} out`, () => new Outgoing(this.#world, places))
       session.allow(pass, stillness)
@@ -79,6 +80,16 @@ export class DockerData {
     )
   }
 
+  async #survey(places: readonly DataPlace[], signal: AbortSignal): Promise<DataSurvey> {
+    const { engine, node } = this.#world
+    await requireVolumes(engine, places)
+    const found = JSON.parse(String(await this.#once('survey', places, signal))) as DataSurvey
+    const stranger = (await containersAt(engine, places, 'any')).find(({ Labels }) => Labels?.[label.node] !== node)
+    // The engine's volumes may have a disk of their own.
+    const engineDisk = found.places[places.findIndex(({ source }) => volumeAt(source))]?.disk ?? found.engineDisk
+    return { ...found, engineDisk, ...(stranger && { stranger: nameOf(stranger) }) }
+  }
+
   async #discard({ id, places, onlyOwn }: DataCalls['discardData'][0], signal: AbortSignal): Promise<null> {
     const { engine, host } = this.#world
     await this.close(`${id} `)
@@ -94,8 +105,8 @@ export class DockerData {
     return null
   }
 
-  async #once(type: 'look' | 'clear', places: readonly DataPlace[], signal: AbortSignal): Promise<Buffer | undefined> {
-    const session = new Session(this.#world, places, 'write', async () => undefined)
+  async #once(type: 'look' | 'survey' | 'clear', places: readonly DataPlace[], signal: AbortSignal): Promise<Buffer | undefined> {
+    const session = new Session(this.#world, places, type === 'survey' ? 'read' : 'write', async () => undefined)
     try {
       let answer: Buffer | undefined
       for await (const change of changesIn(session.run({ type }, signal))) if (change.type === 'data') answer = change.bytes

@@ -2,17 +2,17 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { inNamespace } from '../../../model/namespace.js'
-import { isActive, isWithin, overlaps, type Transfer, type TransferPlan } from '../../../model/transfer.js'
+import { firstLegOf, safeguardsLevel } from '../../../model/restore.js'
+import { isActive, overlaps, type Transfer, type TransferPlan } from '../../../model/transfer.js'
 import { dataWords, isPath, sourceOf } from '../../../model/volume.js'
 import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../wire/decode.js'
-import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { refuseOverQuota } from '../namespace/quotas.js'
-import { writeBinding } from '../volume/ops.js'
 import { homeOf, namespaceOfData } from '../volume/queries.js'
 import { abandon, busy, enterPhase, makeWay, writeSpare, writeTransfer } from './ends.js'
+import { abandonRestore, endLeg, forgoUndo, markOverwritten } from './legs.js'
 import { activeTransferOf, copiesDisplacedBy, isInUse, nodeOfSpare, occupantOf, standsFor } from './queries.js'
 import { transferKind, transferParts, transferPhase } from './rows.js'
 import { keepCopy, switchBindings } from './switch.js'
@@ -38,15 +38,19 @@ export const transferOps = {
         keep: optional(natural),
         scheduledAtMs: optional(number),
         failure: optional(string),
+        safeguards: optional(object({ isStaged: boolean, saved: array(string) })),
+        warnings: optional(array(string)),
       },
     },
-    (draft, { id, kind, names, parts, from, to, spare, task, keep, scheduledAtMs, failure }) => {
+    (draft, { id, kind, names, parts, from, to, spare, task, keep, scheduledAtMs, failure, safeguards, warnings }) => {
       const { tables, atMs } = draft
       const more = {
         ...(spare && { spare }),
         ...(task && { task }),
         ...(keep && { keep }),
         ...(scheduledAtMs && { scheduledAtMs }),
+        ...(safeguards && { safeguards, leg: firstLegOf(safeguards) }),
+        ...(warnings && { warnings }),
       }
       const plan = { id, kind, names, parts, from, to, ...more }
       if (failure === undefined) checkPlan(tables, plan)
@@ -75,6 +79,10 @@ export const transferOps = {
         reason: failure ?? '',
       })
     },
+    ({ safeguards, warnings, parts }) =>
+      safeguards || warnings || parts.some(({ index }) => index !== undefined)
+        ? { what: 'a restore with safeguards', level: safeguardsLevel }
+        : undefined,
   ),
   /** Going back to `copying` lets the tasks start again where they were. */
   'transfer.step': operation(
@@ -84,7 +92,7 @@ export const transferOps = {
       if (was?.phase !== from) return
       const isBack = to === 'copying' && from !== 'preparing'
       enterPhase(draft, isBack ? { ...was, isCaughtUp: false, interruptions: was.interruptions + 1 } : was, to)
-      if (to === 'syncing') markOverwritten(draft, was)
+      if (to === 'syncing' && was.leg !== 'save') markOverwritten(draft, was)
     },
   ),
   /** Takes the number after `pass`. Of two leaders, only one gets it. */
@@ -116,10 +124,17 @@ export const transferOps = {
     const was = draft.tables.transfer(id)
     if (was !== undefined) writeTransfer(draft, { ...was, omissions })
   }),
+  /** A leg of a restore, other than `write`, is complete. */
+  'transfer.endLeg': operation({ level: 6, fields: { id: string, pass: natural, sizeBytes: natural } }, (draft, op) => {
+    endLeg(draft, atPass(draft.tables, op.id, op.pass), op.sizeBytes)
+  }),
+  'transfer.forgoUndo': operation({ level: 6, fields: { id: string, pass: natural, warning: string } }, (draft, op) => {
+    forgoUndo(draft, atPass(draft.tables, op.id, op.pass), op.warning)
+  }),
   /** The last pass is on the target's disk. */
   'transfer.finish': operation({ level: 5, fields: { id: string, pass: natural, marks: record(string) } }, (draft, op) => {
     const transfer = atPass(draft.tables, op.id, op.pass)
-    if (transfer.phase !== 'syncing') throw superseded(op.id)
+    if (transfer.phase !== 'syncing' || (transfer.leg ?? 'write') !== 'write') throw superseded(op.id)
     if (transfer.kind === 'copy') keepCopy(draft, transfer)
     else switchBindings(draft, transfer, op.marks)
   }),
@@ -128,7 +143,9 @@ export const transferOps = {
     { level: 5, fields: { id: string, as: oneOf('failed', 'cancelled'), reason: string } },
     (draft, op) => {
       const was = draft.tables.transfer(op.id)
-      if (was !== undefined && isActive(was)) abandon(draft, was, op.as, op.reason)
+      if (was === undefined || !isActive(was)) return
+      if (was.leg === undefined) abandon(draft, was, op.as, op.reason)
+      else abandonRestore(draft, was, op.as, op.reason)
     },
   ),
   'transfer.forget': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
@@ -225,15 +242,6 @@ function boundOn(view: View, node: string, source: string, besides: readonly str
   return Array.from(view.volumes(), ({ name }) => name).find(
     (name) => overlaps(sourceOf(name), source) && homeOf(view, name)?.node === node && !besides.includes(name),
   )
-}
-
-/** From here on the old data is gone. If the restore does not end, the tasks wait. */
-function markOverwritten(draft: Draft, { names, parts }: Transfer): void {
-  for (const name of names) {
-    const was = draft.tables.volume(name)
-    if (was !== undefined && parts.some(({ source, overwrites }) => overwrites && isWithin(sourceOf(name), source)))
-      writeBinding(draft, { ...was, hasData: true, awaits: 'restore' })
-  }
 }
 
 function atPass(view: View, id: string, pass: number): Transfer {

@@ -1,6 +1,7 @@
 /** Finds the data that belongs together, the tasks that use it, and the transfers that concern it. Pure. */
 
 import { engineDriverOf } from '../../../model/driver-status.js'
+import { legIdOf } from '../../../model/restore.js'
 import { isTerminal, type Task } from '../../../model/task.js'
 import {
   coversNames,
@@ -182,5 +183,7 @@ export function sparesIn(view: View, namespace: string | undefined): readonly Sp
 
 /** A restore or a return needs the spare copy. */
 export function isInUse(view: View, { id }: Spare): boolean {
-  return [...view.transfers()].some((transfer) => isActive(transfer) && transfer.spare === id)
+  return [...view.transfers()].some(
+    (transfer) => isActive(transfer) && (transfer.spare === id || legIdOf(transfer.id, 'save') === id),
+  )
 }

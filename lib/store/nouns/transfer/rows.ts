@@ -2,7 +2,7 @@
 
 import { isActive, liesApart, type NodeRef, type Spare, type Transfer, type TransferPart } from '../../../model/transfer.js'
 import { dataWords, unscopedData } from '../../../model/volume.js'
-import { array, boolean, number, object, oneOf, optional, record, string } from '../../../wire/decode.js'
+import { array, boolean, natural, number, object, oneOf, optional, record, string } from '../../../wire/decode.js'
 import { unchanged } from '../../backup-rule.js'
 import { count, fields, openFields, plain, text, texts } from '../../forms.js'
 import { kindOfRow, type Note, noun } from '../../noun.js'
@@ -10,7 +10,9 @@ import { SortedTable } from '../../sorted-table.js'
 
 export const transferKind = oneOf('move', 'return', 'restore', 'copy')
 export const transferPhase = oneOf('preparing', 'copying', 'stopping', 'syncing', 'starting', 'done', 'failed', 'cancelled')
-export const transferParts = array(object({ source: string, labels: optional(record(string)), overwrites: optional(boolean) }))
+export const transferParts = array(
+  object({ source: string, labels: optional(record(string)), overwrites: optional(boolean), index: optional(natural) }),
+)
 const nodeRef = fields<NodeRef>({ node: text, nodeName: text })
 
 export const transfers = noun({

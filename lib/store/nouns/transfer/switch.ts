@@ -9,6 +9,7 @@ import { knowsDisks } from '../disk/queries.js'
 import { writeBinding } from '../volume/ops.js'
 import { homeOf } from '../volume/queries.js'
 import { enterPhase, keepSources, writeSpare } from './ends.js'
+import { settleCopies } from './legs.js'
 import { awaitedTasks, copiesDisplacedBy, leftBehindBy } from './queries.js'
 
 /** An export that is interrupted cannot discard its copy. */
@@ -36,6 +37,7 @@ export function switchBindings(draft: Draft, transfer: Transfer, marks: Readonly
   if (used?.kind === 'upload') writeSpare(draft, { ...used, isDropped: true })
   else if (kind === 'return') draft.write({ kind: 'spare', key: transfer.spare ?? '', record: undefined })
   if (kind !== 'move') keepSources(draft, names)
+  settleCopies(draft, transfer)
   leaveBehind(draft, transfer)
   for (const name of names) {
     const [was, source] = [tables.volume(name), sourceOf(name)]

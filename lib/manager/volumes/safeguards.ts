@@ -1,0 +1,78 @@
+/** Checks a restore's copy and its target's room before anything stops, and chooses the safeguards. It changes nothing. */
+import { memory } from '../../base/size-text.js'
+import type { DataPlace, DataSurvey } from '../../drivers/engine-data.js'
+import { levelOf, softwareOf } from '../../model/level.js'
+import { noUndoWarning, safeguardsLevel } from '../../model/restore.js'
+import type { TransferPlan } from '../../model/transfer.js'
+import { dataWords, shellName } from '../../model/volume.js'
+import { type RestoreRoom, roomForRestore } from '../../orchestrator/volumes/restore-room.js'
+import { lookWithinMs, refusal, type World } from './begin.js'
+import { originOf } from './places.js'
+import { seenPlaces } from './seen-data.js'
+
+/** @param present The sources whose data the restore overwrites. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export async function safeguarded(world: World, plan: TransferPlan, present: readonly string[]): Promise<TransferPlan> {
+  const {
+    from,
+    to,
+    names: [name = ''],
+  } = plan
+  const places = originOf(plan)
+  const looks = await world.engines.ask(from.node, 'lookAtData', { places }, lookWithinMs)
+  if (looks.some(({ state }) => state === 'missing')) throw copyIsGone(plan)
+  if (present.length === 0) return plan
+  const bound = present.map((source) => ({ source }))
+  const [copy, target] = await Promise.all([survey(world, from.node, plan, places), survey(world, to.node, plan, bound)])
+  if (copy?.places.includes(null)) throw copyIsGone(plan)
+  if (target?.stranger !== undefined)
+    throw refusal(`the container ${target.stranger} on ${to.nodeName} uses the ${dataWords(name)}; stop it first`)
+  const { fits = 'everything', lackingBytes = 0 } = (copy && target && roomOf(plan, present, copy, target)) ?? {}
+  const lack = `${to.nodeName} needs ${memory(lackingBytes)} more room`
+  if (fits === 'nothing')
+    throw refusal(
+      `the ${dataWords(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
+    )
+  if (levelOf(world.store.view().cluster) < safeguardsLevel) return plan
+  const isStaged = from.node !== to.node && fits !== 'in-place'
+  if (fits === 'everything') return { ...plan, safeguards: { isStaged, saved: present } }
+  const inPlace = `there is no room to fetch the copy first; if ${from.nodeName} is lost meanwhile, the tasks wait for it`
+  return {
+    ...plan,
+    safeguards: { isStaged, saved: [] },
+    warnings: [noUndoWarning(lack), ...(fits === 'in-place' ? [inPlace] : [])],
+  }
+}
+
+/** Undefined for an older release, and for data that cannot be walked in time. The passes then find out what is wrong. */
+async function survey(
+  world: World,
+  id: string,
+  { names }: TransferPlan,
+  given: readonly DataPlace[],
+): Promise<DataSurvey | undefined> {
+  const node = world.store.view().node(id)
+  if (node === undefined || (softwareOf(node)?.level ?? 1) < safeguardsLevel) return undefined
+  const ask = async (overdue: AbortSignal): Promise<DataSurvey> => {
+    const { places } = await seenPlaces(world, { node: id, names }, given, overdue)
+    return await world.engines.ask(id, 'surveyData', { places }, lookWithinMs, overdue)
+  }
+  return await world.engines.within(lookWithinMs, ask).catch(() => undefined)
+}
+
+function roomOf(
+  plan: TransferPlan,
+  present: readonly string[],
+  copy: DataSurvey,
+  { places, engineDisk }: DataSurvey,
+): RestoreRoom {
+  const parts = plan.parts.map(({ source }, index) => {
+    const { usedBytes: oldBytes = 0, disk = engineDisk } = places[present.indexOf(source)] ?? {}
+    return { oldBytes, newBytes: copy.places[index]?.usedBytes ?? 0, disk }
+  })
+  return roomForRestore({ parts, engineDisk, isRemote: plan.from.node !== plan.to.node })
+}
+
+function copyIsGone({ spare, from, names: [name = ''] }: TransferPlan): Error {
+  const remedy = `choose another of \`skein volume copies ${shellName(name)}\` with --copy`
+  return refusal(`the copy ${spare} is gone from ${from.nodeName}, so the ${dataWords(name)} is unchanged; ${remedy}`)
+}

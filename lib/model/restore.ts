@@ -1,0 +1,49 @@
+/** The legs of a restore over existing data, and the copies that they write. */
+
+import type { InNamespace } from './namespace.js'
+import { ageText, type RestoreLeg, type Safeguards, type Transfer } from './transfer.js'
+import { shellName } from './volume.js'
+
+export const safeguardsLevel = 6
+/** A wrong restore is often noticed only the next morning. A longer time would hold more disk space outside every quota. */
+export const undoKeptMs = 86_400_000
+/** After a warning the tasks run for this long, so that the operator can read it and cancel. */
+export const warnedMs = 10_000
+
+const suffixes = { fetch: '-new', save: '-undo', write: '', revert: '-back' } as const
+
+/** The nodes know each leg under an id of its own. `fetch` and `save` write the spare copies with these ids. */
+export function legIdOf(id: string, leg: RestoreLeg = 'write'): string {
+  return id + suffixes[leg]
+}
+
+export function legIdsOf({ id, leg }: Transfer): readonly string[] {
+  return leg === undefined ? [id] : Object.values(suffixes).map((suffix) => id + suffix)
+}
+
+export function firstLegOf({ isStaged, saved }: Safeguards): RestoreLeg {
+  return isStaged ? 'fetch' : saved.length > 0 ? 'save' : 'write'
+}
+
+/** True while the bound data is neither the old nor the new. */
+export function isMidway({ phase, leg }: Transfer): boolean {
+  return phase === 'syncing' && (leg === 'write' || leg === 'revert')
+}
+
+export function canRevert(transfer: Transfer): boolean {
+  return isMidway(transfer) && transfer.leg === 'write' && (transfer.safeguards?.saved.length ?? 0) > 0
+}
+
+export function noUndoWarning(why: string): string {
+  return `the data that is replaced cannot be kept, so this cannot be undone: ${why}`
+}
+
+/** Tells an operator how to get overwritten data back. */
+export function undoWords({
+  id,
+  volumes,
+  namespace,
+}: InNamespace & { readonly id: string; readonly volumes: readonly string[] }): string {
+  const flags = `--copy ${id} --force${volumes.length > 1 ? ' --all' : ''}${namespace ? ` --namespace ${namespace}` : ''}`
+  return `the replaced data is kept for ${ageText(undoKeptMs)}; undo this with \`skein volume restore ${shellName(volumes[0] ?? '')} ${flags}\``
+}

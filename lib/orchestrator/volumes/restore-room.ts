@@ -1,0 +1,41 @@
+/** Decides which safeguards of a restore fit on its target's disks. The undo copy gives way first, and then the staged copy. Pure. */
+interface Disk {
+  readonly sizeBytes: number
+  readonly freeBytes: number
+}
+
+export interface RestoreSizes {
+  readonly parts: readonly { readonly oldBytes: number; readonly newBytes: number; readonly disk: Disk }[]
+  /** Holds the staged copy and the undo copy. */
+  readonly engineDisk: Disk
+  /** The copy is on another node. */
+  readonly isRemote: boolean
+}
+
+export interface RestoreRoom {
+  readonly fits: 'everything' | 'no-undo' | 'in-place' | 'nothing'
+  /** What is lacking for all safeguards, or with `nothing` for the new data alone. */
+  readonly lackingBytes: number
+}
+
+/** A receiver wants some free space even while it overwrites, and its container takes a little. */
+const marginBytes = 4 * 1024 * 1024
+
+export function roomForRestore({ parts, engineDisk, isRemote }: RestoreSizes): RestoreRoom {
+  const total = (key: 'oldBytes' | 'newBytes', some = parts): number => some.reduce((sum, part) => sum + part[key], 0)
+  const lackingOn = ({ sizeBytes, freeBytes }: Disk, copiesBytes: number): number => {
+    const here = parts.filter(({ disk }) => disk.sizeBytes === sizeBytes)
+    const copies = sizeBytes === engineDisk.sizeBytes ? copiesBytes : 0
+    const [written, growth] = [total('newBytes', here), total('newBytes', here) - total('oldBytes', here)]
+    // The copies are written before the old data frees any room.
+    const needed = copies > 0 ? copies + Math.max(0, growth) : growth
+    return copies + written === 0 ? 0 : needed + Math.min(marginBytes, copies + written) - freeBytes
+  }
+  const lackingFor = (copiesBytes: number): number =>
+    Math.ceil(Math.max(0, ...[engineDisk, ...parts.map(({ disk }) => disk)].map((disk) => lackingOn(disk, copiesBytes))))
+  const stagedBytes = isRemote ? total('newBytes') : 0
+  const lackingBytes = lackingFor(stagedBytes + total('oldBytes'))
+  if (lackingBytes === 0) return { fits: 'everything', lackingBytes }
+  if (lackingFor(stagedBytes) === 0) return { fits: 'no-undo', lackingBytes }
+  return lackingFor(0) === 0 ? { fits: 'in-place', lackingBytes } : { fits: 'nothing', lackingBytes: lackingFor(0) }
+}
