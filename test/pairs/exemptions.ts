@@ -77,12 +77,8 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
   'They act in parts of the proxy that are not pretended.': ['routes.hold', 'certificates.renew'],
   'They begin the same work as `deploy` and `move`.': ['services.ensure', 'volumes.evacuate'],
   'They are steps of a deploy in the shapes with data.': ['volumes.admit', 'volumes.reserve'],
-  'They restore, import or undo data, which the judge of data cannot follow yet.': [
-    'volumes.restore',
-    'volumes.upload',
-    'volumes.feed',
+  'They give up the data on one node for that on another, which the judge of data cannot follow.': [
     'volumes.moveBack',
-    'volumes.cancel',
     'volumes.bind',
   ],
 }

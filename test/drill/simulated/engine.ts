@@ -12,6 +12,8 @@ export interface Data {
   isEmpty: boolean
   /** Stands for the content. A container changes it when it starts and when it ends, and a copy has the same. */
   content: number
+  /** The content that a container last left here. A restore changes only `content`. */
+  written?: number
   /** Set for an image's own VOLUME. */
   readonly labels?: Readonly<Record<string, string>>
 }
@@ -124,7 +126,9 @@ export class Engine {
 
   #write({ source = '' }: Container): void {
     const data = this.data.get(source)
-    if (data !== undefined) Object.assign(data, { isEmpty: false, content: this.#world.serial() })
+    if (data === undefined) return
+    const content = this.#world.serial()
+    Object.assign(data, { isEmpty: false, content, written: content })
   }
 
   #exit(container: Container, code: number): void {

@@ -12,6 +12,7 @@ import type { Identity } from '../../../lib/security/index.js'
 import type { Link } from './link.js'
 import type { Network, Socket } from './network.js'
 import type { Peer } from './peer.js'
+import { uploadBulk } from './uploads.js'
 
 /** The operator's terminal is on the network too, and is no peer. */
 export type Far = Peer | undefined
@@ -70,9 +71,9 @@ export class PeerLinks implements Socket<Far> {
         await pause(this.clock, finding === 'silent' ? 1_000 : 2)
         return finding
       },
+      bulk: uploadBulk,
       // Gossip, logs, blobs and state machines take no part.
       askShelf: () => Promise.reject(unreachable('shelf')),
-      bulk: undefined as never,
       rows: { rows: () => [], watch: noRows, ageMs: nothing },
       load: nothing,
       endpoints: () => [],

@@ -8,6 +8,7 @@ import { isPath } from '../../../lib/model/volume.js'
 import type { HostName } from '../steps.js'
 import type { Host } from './host.js'
 import type { Site } from './site.js'
+import { offerUpload } from './uploads.js'
 
 type Calls = Awaited<ReturnType<NonNullable<EngineStore['data']>>>
 
@@ -89,6 +90,9 @@ export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, con
       if (await confirm(id, undefined, signal)) for (const { source } of places) engine.data.delete(source)
       return null
     },
-    offerUpload: () => Promise.reject(new Error('the shop imports nothing')),
+    offerUpload: async ({ id, places: [place] }) =>
+      offerUpload({ node, address: host.name, ticket: id }, (content) =>
+        engine.data.set(place?.source ?? '', { id: world.serial(), cluster, isEmpty: false, content }),
+      ),
   }
 }

@@ -7,6 +7,8 @@ export class DataJudge {
   readonly #world: World
   /** By slot, where its last container wrote. */
   readonly #homes = new Map<number, { readonly host: string; readonly data: Data }>()
+  /** The contents that restores have named, and on which no container has started yet. */
+  readonly restored = new Set<number>()
 
   constructor(world: World) {
     this.#world = world
@@ -15,7 +17,8 @@ export class DataJudge {
   mounted({ host, containers }: Engine, { slot, source }: Container, data: Data): void {
     this.look()
     const home = this.#homes.get(slot)
-    if (home !== undefined && home.data.content !== data.content)
+    const isRestored = this.restored.delete(data.content)
+    if (home !== undefined && lastWriteOf(home.data) !== data.content && !isRestored)
       this.#lost({
         promise: 'data',
         kind: 'left-behind',
@@ -30,7 +33,7 @@ export class DataJudge {
   look(): void {
     const contents = this.#world.hosts.flatMap(({ engine }) => [...engine.data.values()].map(({ content }) => content))
     for (const [slot, { data }] of this.#homes) {
-      if (contents.includes(data.content)) continue
+      if (contents.includes(lastWriteOf(data))) continue
       this.#homes.delete(slot)
       this.#lost({ promise: 'data', text: `the data of slot ${slot} is deleted` })
     }
@@ -43,4 +46,8 @@ export class DataJudge {
     if (setting.shape === 'image-volume' && ledger.removedSlots > 0 && !hasMoved) ledger.removedSlots--
     else judge.finds(finding)
   }
+}
+
+function lastWriteOf({ written, content }: Data): number {
+  return written ?? content
 }

@@ -3,12 +3,13 @@ import { counts } from './counts.js'
 import { faults } from './faults.js'
 import type { Operation } from './operation.js'
 import { places } from './places.js'
+import { restores } from './restores.js'
 import { rollouts } from './rollouts.js'
 import { settings } from './settings.js'
 import { stacks } from './stacks.js'
 import { surroundings } from './surroundings.js'
 
-const operations = { ...rollouts, ...stacks, ...counts, ...settings, ...places, ...surroundings }
+const operations = { ...rollouts, ...stacks, ...counts, ...settings, ...places, ...restores, ...surroundings }
 
 export type StepName = keyof typeof operations | keyof typeof faults
 

@@ -55,13 +55,13 @@ export const places = {
   },
 } satisfies Record<string, Operation>
 
-interface Begun {
+export interface Begun {
   readonly ended: Promise<unknown>
   readonly to: string
 }
 
 /** A transfer is acknowledged with its first progress. */
-function transfer(world: World, run: (call: TransferCall) => Promise<VolumeTransfer>) {
+export function transfer(world: World, run: (call: TransferCall) => Promise<VolumeTransfer>) {
   return {
     async write(): Promise<Begun> {
       const begun = deferred<VolumeTransfer>()

@@ -1,0 +1,38 @@
+/** Imports into a pretended engine. An archive has one file, whose text is the number that stands for the content. */
+// Virtual time would run on while this module is read from the disk.
+import '../../../lib/client/volume-archives.js'
+import type { Bulk, Offer } from '../../../lib/contract/peers/bulk.js'
+import { changesIn, frameOf } from '../../../lib/files/mirror/changes.js'
+import { archiveEnd, headerOf, paddingOf } from '../../../lib/files/tar.js'
+
+/** By ticket, the uploads that have not ended. */
+const uploads = new Map<string, { readonly frames: Uint8Array[]; readonly keep: (content: number) => void }>()
+
+export function archiveOf(content: number): readonly Uint8Array[] {
+  const text = Buffer.from(String(content))
+  const header = headerOf({ path: 'content', type: 'file', mode: 0o644, sizeBytes: text.length, modifiedMs: 0 })
+  return [header, text, paddingOf(text.length), archiveEnd]
+}
+
+export function offerUpload(offer: Offer, keep: (content: number) => void): Offer {
+  uploads.set(offer.ticket, { frames: uploads.get(offer.ticket)?.frames ?? [], keep })
+  return offer
+}
+
+export const uploadBulk: Bulk = {
+  offer() {
+    throw new Error('only engines make offers here')
+  },
+  async *read({ ticket }) {
+    uploads.get(ticket)?.frames.splice(0)
+    yield frameOf({ type: 'end', totalBytes: 0, changedBytes: 0 })
+  },
+  async write({ ticket }, _offset, chunks) {
+    const upload = uploads.get(ticket)
+    for await (const chunk of chunks) if (chunk.length > 0) return void upload?.frames.push(chunk)
+    uploads.delete(ticket)
+    if (!upload?.frames.length) return null
+    for await (const change of changesIn(upload.frames)) if (change.type === 'data') upload.keep(Number(String(change.bytes)))
+    return 1
+  },
+}
