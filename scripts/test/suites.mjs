@@ -8,13 +8,15 @@ export const moreSeeds = ['sim/raft-more-seeds', ...[2, 3, 4, 5].map((part) => `
 
 const mutants = ['raft/mutants', 'sim/mutants', 'grader/mutants', 'pairs/mutants/']
 
+const restoreKills = ['source', 'target', 'leader'].map((victim) => `system/restore-kills/all-${victim}`)
+
 /** The suites that name their files. */
 const named = {
   system: ['system/', 'drill/drill'],
   mutants,
   bench: ['bench/'],
   prose: ['prose', 'raft/readme', 'overlay/readme'],
-  release: [...moreSeeds, ...mutants, 'pairs/all/', 'deploys/more-seeds'],
+  release: [...moreSeeds, ...mutants, 'pairs/all/', 'deploys/more-seeds', ...restoreKills],
 }
 
 /** `quick` is the pure part of `main`. */
@@ -121,7 +123,7 @@ const onSharedEngines = [
   'system/quick-start-container',
 ]
 
-/** The tests of images, builds and names. They depend on the engine's version and on its image store. */
+/** The tests of images, builds, names and restores. They depend on the engine's version and on its image store. */
 const onEachEngine = [
   'system/builds',
   'system/docker-files',
@@ -130,6 +132,7 @@ const onEachEngine = [
   'system/names-containers',
   'system/names-hosts',
   'system/travel',
+  ...restoreKills,
 ]
 
 /** These files run on other versions of Node too, as the pure ones do. They depend on Node's native handles and its HTTP/2. */
@@ -146,6 +149,7 @@ export function onSecondEngine({ names, whole }) {
 }
 
 export function isInSuite(suite, name) {
+  if (suite === 'system' && isAmong(named.release, name)) return false
   if (suite in named) return isAmong(named[suite], name)
   if (isAmong(Object.values(named).flat(), name)) return false
   const isSlow = isAmong([...impure, ...simulations], name)

@@ -8,7 +8,7 @@ export function clusterOfThree(level = 3): { cluster: BenchCluster; nodes: strin
   const nodes = cluster.nodes(3, { drivers: ['docker'] })
   for (const { id, description } of [...cluster.tables.nodes()]) {
     assert(description)
-    const software = { version: '0.5.0', level: 5 }
+    const software = { version: '0.5.0', level: Math.max(5, level) }
     cluster.apply({ op: 'node.status', id, state: 'ready', message: '', description: { ...description, software } })
   }
   cluster.apply({ op: 'cluster.level', level })

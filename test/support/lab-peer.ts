@@ -17,7 +17,7 @@ export interface LabPeer {
 
 /** A second call with the same engine and name starts the same node again. */
 export async function upInLab(
-  engine: TestEngine,
+  engine: Pick<TestEngine, 'machine' | 'dir' | 'socket'>,
   name: string,
   flags: readonly string[] = [],
   program = cliFile,

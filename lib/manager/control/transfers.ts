@@ -214,6 +214,7 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
       if (isPath(name) ? view().volume(name) === undefined : !volumeNameForm.test(name) || holdsCopy(name))
         missing('volume', given)
       const id = idFrom(context.requestId)
+      await awaitDeletions(name, context)
       const earlier = [...view().spares()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
       const plan = await restorePlan(world, id, { names: [name], sources: [sourceOf(name)] }, { name, to: nodeNamed(to), force })
       const isKept = earlier?.node === plan.to.node

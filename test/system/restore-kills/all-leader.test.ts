@@ -1,0 +1,3 @@
+import { moments, playKills } from './play.js'
+
+await playKills(moments.map((moment) => ['leader', moment]))

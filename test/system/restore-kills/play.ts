@@ -1,0 +1,133 @@
+/** Kills one node at one moment of a restore. The database then has exactly the copy's rows, or exactly the old rows. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import { type Cluster, connect, type VolumeTransfer } from '../../../lib/index.js'
+import { postgresVersion } from '../../drill/images/postgres.js'
+import { enterLab, eventually, type Lab } from '../../support/engine.js'
+import { upInLab } from '../../support/lab-peer.js'
+import { Database, databaseSpec } from './database.js'
+
+/** In their order. A restore reaches `syncing revert` by a cancellation in `syncing write`. */
+export const moments = [
+  'preparing fetch',
+  'copying fetch',
+  'copying save',
+  'stopping save',
+  'syncing save',
+  'syncing write',
+  'syncing revert',
+  'starting',
+] as const
+type Moment = (typeof moments)[number]
+type Victim = 'source' | 'target' | 'leader'
+type Site = Awaited<ReturnType<typeof startSite>>
+
+const copiedRows = 5_000
+
+export async function playKills(cases: readonly (readonly [Victim, Moment])[]): Promise<void> {
+  const lab = await enterLab()
+  if (postgresVersion() === undefined) return void t.pass('restores of PostgreSQL', { skip: 'not installed: postgresql' })
+  const site = await startSite(lab)
+  const { cluster, database } = site
+  await cluster.services.create(databaseSpec, { wait: true })
+  await database.query(
+    `create table orders (id int primary key, body text); insert into orders select n, md5(n::text) from generate_series(1, ${copiedRows}) n`,
+  )
+  database.marker = 'copy'
+  await cluster.volumes.copy('rows', { to: 'source', wait: true })
+  for (const [victim, moment] of cases) t.test(`the ${victim} is killed in "${moment}"`, (t) => playKill(t, site, victim, moment))
+}
+
+async function playKill(t: Test, site: Site, victim: Victim, moment: Moment): Promise<void> {
+  const {
+    database,
+    cluster: { volumes },
+  } = site
+  database.marker = 'old!'
+  const endWrites = await database.write()
+  const begun = await volumes.restore('rows', { force: true })
+  const seen = await reach(site, begun, moment)
+  await site.kill(victim)
+  t.comment(`last seen before the kill: ${momentOf(seen)}`)
+  // Once its copy is fetched, a restore ends without the source.
+  const staysAway = victim === 'source' && seen.leg !== 'fetch'
+  if (!staysAway) await site.start(victim)
+  const { phase, undo } = await endOf(site.cluster, begun)
+  if (staysAway) await site.start(victim)
+  const acknowledged = await endWrites()
+  t.equal(phase, seen.leg === 'revert' || seen.phase === 'cancelled' ? 'cancelled' : 'done')
+  if (phase === 'done') {
+    t.equal(await database.rows(), copiedRows, "the database has the copy's rows")
+    await endOf(site.cluster, await volumes.restore('rows', { copy: undo?.id ?? 'none', force: true }))
+  }
+  const rows = await database.rows()
+  t.ok(rows === acknowledged || rows === acknowledged + 1, `${rows} old rows are back, and ${acknowledged} were acknowledged`)
+  for (const { id, kind } of (await volumes.copies()).items) if (kind === 'undo') await volumes.discard(id)
+  await eventually('the target has no other volume', async () => (await site.target.docker.listVolumes()).Volumes.length === 1)
+}
+
+/** On a busy machine a short moment may pass unseen. The kill then comes in the next moment, for which the same must hold. */
+async function reach({ cluster, database }: Site, begun: VolumeTransfer, moment: Moment): Promise<VolumeTransfer> {
+  let now = begun
+  const isBefore = (goal: Moment): boolean => moments.slice(0, moments.indexOf(goal)).includes(momentOf(now) as Moment)
+  const waitWhile = async (holds: () => boolean): Promise<void> => {
+    while (holds()) now = (await sleep(15).then(() => find(cluster, begun))) ?? now
+  }
+  await waitWhile(() => isBefore(moment === 'syncing revert' ? 'syncing write' : moment))
+  await waitWhile(() => now.leg === 'write' && database.marker !== 'copy')
+  if (moment !== 'syncing revert') return now
+  // The kill ends this call, and after the switch it is refused.
+  cluster.volumes.cancel('rows').catch(() => undefined)
+  await waitWhile(() => now.leg === 'write' || (now.leg === 'revert' && database.marker === 'copy'))
+  return now
+}
+
+function momentOf({ phase, leg }: VolumeTransfer): string {
+  return leg === undefined ? phase : `${phase} ${leg}`
+}
+
+/** Undefined while the leader is away. */
+async function find({ volumes }: Cluster, { id }: VolumeTransfer): Promise<VolumeTransfer | undefined> {
+  return (await volumes.transfers().catch(() => undefined))?.items.find((each) => each.id === id)
+}
+
+function endOf(cluster: Cluster, begun: VolumeTransfer): Promise<VolumeTransfer> {
+  return eventually('the restore ends', async () => {
+    const now = await find(cluster, begun)
+    return ['done', 'failed', 'cancelled'].includes(now?.phase ?? '') && now
+  })
+}
+
+async function startSite(lab: Lab) {
+  const [source, target] = await Promise.all([lab.addMachine().startEngine(), lab.addMachine().startEngine()])
+  const dir = lab.dir()
+  const hosts = { source, target, leader: { machine: lab.here, dir, socket: `${dir}/no-engine` } }
+  const database = new Database(target)
+  await database.importImage(lab.dir())
+  const leader = await upInLab(hosts.leader, 'leader')
+  const join = ['--join', leader.invite?.worker ?? '']
+  const peers = { leader, source: await upInLab(source, 'source', join), target: await upInLab(target, 'target', join) }
+  const cluster = await connect(leader.invite?.manager ?? '')
+  t.teardown(async () => {
+    await cluster[Symbol.asyncDispose]()
+    await Promise.all(Object.values(peers).map((peer) => peer.end('SIGKILL')))
+  })
+  return {
+    cluster,
+    database,
+    target,
+    /** Kills the peer, and its containers as a power cut would. */
+    async kill(victim: Victim): Promise<void> {
+      await peers[victim].end('SIGKILL')
+      if (victim === 'leader') return
+      const { docker } = hosts[victim]
+      await Promise.allSettled((await docker.listContainers()).map(({ Id }) => docker.getContainer(Id).kill()))
+    },
+    async start(victim: Victim): Promise<void> {
+      peers[victim] = await upInLab(hosts[victim], victim)
+      await eventually('all nodes are ready', async () =>
+        (await cluster.nodes.list().catch(() => undefined))?.items.every(({ state }) => state === 'ready'),
+      )
+    },
+  }
+}

@@ -1,0 +1,3 @@
+import { playKills } from './play.js'
+
+await playKills([['target', 'syncing write']])
