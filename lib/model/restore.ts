@@ -1,6 +1,5 @@
 /** The legs of a restore over existing data, and the copies that they write. */
 
-import type { InNamespace } from './namespace.js'
 import { ageText, type RestoreLeg, type Safeguards, type Transfer } from './transfer.js'
 import { shellName } from './volume.js'
 
@@ -39,11 +38,7 @@ export function noUndoWarning(why: string): string {
 }
 
 /** Tells an operator how to get overwritten data back. */
-export function undoWords({
-  id,
-  volumes,
-  namespace,
-}: InNamespace & { readonly id: string; readonly volumes: readonly string[] }): string {
-  const flags = `--copy ${id} --force${volumes.length > 1 ? ' --all' : ''}${namespace ? ` --namespace ${namespace}` : ''}`
+export function undoWords({ id, volumes }: { readonly id: string; readonly volumes: readonly string[] }): string {
+  const flags = `--copy ${id} --force${volumes.length > 1 ? ' --all' : ''}`
   return `the replaced data is kept for ${ageText(undoKeptMs)}; undo this with \`skein volume restore ${shellName(volumes[0] ?? '')} ${flags}\``
 }
