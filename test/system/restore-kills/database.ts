@@ -79,7 +79,7 @@ export class Database {
     })
     child.stdin?.on('error', () => {}) // the server has stopped
     // At most one row is unacknowledged.
-    const timer = setInterval(() => output.split('\n').length > sent && ++sent && child.stdin?.write(insert), 20).unref()
+    const timer = setInterval(() => output.split('\n').length > sent && ++sent && child.stdin?.write(insert), 50).unref()
     await eventually('rows are written', () => sent > 3)
     return async () => {
       clearInterval(timer)

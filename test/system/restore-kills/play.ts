@@ -71,7 +71,7 @@ async function reach({ cluster, database }: Site, begun: VolumeTransfer, moment:
   let now = begun
   const isBefore = (goal: Moment): boolean => moments.slice(0, moments.indexOf(goal)).includes(momentOf(now) as Moment)
   const waitWhile = async (holds: () => boolean): Promise<void> => {
-    while (holds()) now = (await sleep(15).then(() => find(cluster, begun))) ?? now
+    while (holds()) now = (await sleep(now.phase === 'syncing' ? 25 : 100).then(() => find(cluster, begun))) ?? now
   }
   await waitWhile(() => isBefore(moment === 'syncing revert' ? 'syncing write' : moment))
   await waitWhile(() => now.leg === 'write' && database.marker !== 'copy')

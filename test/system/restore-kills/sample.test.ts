@@ -1,3 +1,3 @@
 import { playKills } from './play.js'
 
-await playKills([['target', 'syncing write']])
+await playKills([['target', 'syncing revert']])
