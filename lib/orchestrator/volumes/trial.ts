@@ -46,6 +46,8 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
   const failed = ran.findLast((task) => task.service === unwell.service && task.slot === unwell.slot && isFault(task))
   if (failed !== undefined)
     return { state: 'open', why: `${nameOfTask(view, failed)} failed on ${node.name}: ${failed.message}`, failed }
+  if (unwell.observed === 'preparing' && waitsForData(unwell.message))
+    return { state: 'open', why: `${nameOfTask(view, unwell)}: ${unwell.message}` }
   const state = isTerminal(unwell.observed) ? 'about to start' : unwell.observed
   return { state: 'open', why: `${nameOfTask(view, unwell)} is ${state}` }
 }
