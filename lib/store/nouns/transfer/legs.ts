@@ -31,15 +31,15 @@ export function forgoUndo(draft: Draft, was: Transfer, warning: string): void {
   enterPhase(draft, { ...was, safeguards, warnings, leg: 'write' }, 'copying')
 }
 
-/** Ends a restore with safeguards before its switch. Half-written data is first replaced by the undo copy. */
+/** Ends a restore with safeguards before its switch. Half-written data that is still wanted is first replaced by the undo copy. */
 export function abandonRestore(draft: Draft, was: Transfer, phase: 'failed' | 'cancelled', reason: string): void {
-  const hasTarget = draft.tables.node(was.to.node) !== undefined
+  const isWanted = draft.tables.node(was.to.node) !== undefined && !draft.tables.namespace(was.namespace ?? '')?.isPurging
   // Giving up midway leaves the tasks waiting, so a cancellation counts only if the restore is held up anyway.
   const mayGiveUp = phase === 'cancelled' ? was.reason !== '' : was.leg === 'write'
-  if (hasTarget && isMidway(was) && !canRevert(was) && !mayGiveUp) return
+  if (isWanted && isMidway(was) && !canRevert(was) && !mayGiveUp) return
   if (was.safeguards?.isStaged && was.leg !== 'revert') dropCopy(draft, was, 'fetch')
   if (was.leg === 'save') dropCopy(draft, was, 'save')
-  if (hasTarget && canRevert(was)) {
+  if (isWanted && canRevert(was)) {
     // A full disk may be the cause, and the revert needs room.
     const used = draft.tables.spare(was.spare ?? '')
     if (used?.kind === 'upload') writeSpare(draft, { ...used, isDropped: true })
