@@ -247,7 +247,7 @@ t.test('each slot follows its volume, also one that the engine had before', asyn
   const spec = specOf('db', { image: 'base:1', mounts }, 'printf x >>/data/starts; cat /data/starts', { mode: { replicas: 2 } })
   await services.create(spec)
   t.same(await printed('db', 2), ['x', 'x'])
-  t.match((await skein('volume ls')).text, /data-1 +local +two +db\ndata-2 +local +one +db\n$/)
+  t.match((await skein('volume ls')).text, /data-1 +local +two +db .*\ndata-2 +local +one +db .*\n$/)
   await t.rejects(volumes.remove('data-2'), /is used by db/)
   await t.rejects(volumes.remove('foreign'), { code: 'ERR_SKEIN_NOT_FOUND' })
   await services.remove('db', { wait: true })

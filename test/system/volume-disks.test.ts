@@ -12,7 +12,13 @@ const lab = await enterLab()
 const engine = await lab.startEngine({ diskBytes: 400 * mebibyte })
 await engine.importBusybox()
 const disk = `${engine.dir}/data`
-const start = () => createPeer({ name: 'm', dir: `${disk}/skein`, drivers: [dockerDriver({ socket: engine.socket })] })
+const start = () =>
+  createPeer({
+    name: 'm',
+    monitoring: { listen: '127.0.0.1:0' },
+    dir: `${disk}/skein`,
+    drivers: [dockerDriver({ socket: engine.socket })],
+  })
 let peer = await start()
 t.teardown(() => peer.stop())
 const wait = { wait: true }
@@ -82,6 +88,10 @@ t.test('a task that fills the disk is killed, and its successor waits for room',
 t.test('a copy gets a note, and leaves the list with its volume', async (t) => {
   const { id } = await team.volumes.copy('quiet', { ...wait, to: 'm' })
   t.type((await team.volumes.get('quiet')).copiedAt, Date)
+  await eventually('the metrics have its series', async () => {
+    const text = await (await fetch(`http://${peer.monitoring?.address}/metrics`)).text()
+    return text.match(/^skein_volume_\w+\{namespace="team",volume="quiet"\}/gm)?.length === 4
+  })
   await eventually('the note exists', async () => existsSync(`${disk}/volumes/skein-copy-${id}.note`))
   await eventually(
     'the mover has ended',

@@ -52,7 +52,7 @@ export class Host {
       if (this.peer !== peer) return
       this.#world.tell(`${this.name}: the peer fails: ${messageOf(error)}`)
       if (!isSkeinError(error, 'ERR_SKEIN_STORAGE')) this.#world.judge.escaped(error)
-      this.#world.time.clock.after(restartMs, await this.stopPeer(this.usualStop))
+      this.#world.time.clock.after(restartMs, await this.stopPeer('keep-tasks'))
     })
   }
 
