@@ -3,6 +3,7 @@
  * nothing is pruned before all services work.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Call } from '../../contract/call.js'
 import type { Service } from '../../contract/service-state.js'
@@ -11,6 +12,7 @@ import type { GoalOutcome } from '../../contract/waiting.js'
 import { isContainer } from '../../model/driver-abilities.js'
 import { awaiting, type Claims, claimsOf, contest, excludes, isSetAside, setAside, yielding } from '../../model/handover.js'
 import { resolveDependency } from '../../model/order.js'
+import { isUnderWay } from '../../model/rollout.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
 import { goalAfter, type ServiceGoal } from '../follow/goals.js'
 import { reachAll, timeoutCodes } from '../waiting/goals.js'
@@ -179,13 +181,25 @@ export class ServiceWriter {
     const { services } = this.#flow.cluster
     const current = this.#current.get(spec.name)
     let written = await (current
-      ? services.replace(current.id, spec, current.version, { ...call, ...(takeFrom && { takeFrom }) })
+      ? this.#replace(current, spec, { ...call, ...(takeFrom && { takeFrom }) })
       : this.#create(spec, call))
     // A rollback restores what has run before, and must not wait for a promotion.
     const isCanary = written.specVersion !== current?.specVersion && written.rollout?.canary?.state === 'starting'
     if (isCanary && this.#record.rollbackTo !== undefined) written = await services.promoteRollout(written.id, call)
     this.#current.set(spec.name, written)
     return written
+  }
+
+  /** The rollback of an earlier deploy's failed version must not refuse the deploy that brings the fix. */
+  async #replace(current: Service, spec: ServiceSpec, call: Call): Promise<Service> {
+    const { services } = this.#flow.cluster
+    return await services.replace(current.id, spec, current.version, call).catch(async (error: unknown) => {
+      if (!isOutdated(error) || !isUnderWay(current.rollout) || this.#record.has('update', current.name)) throw error
+      const { version, previous, rollout } = await services.get(current.id, this.#flow.call)
+      const isRolledBack = rollout?.phase === 'rolling-back' || rollout?.phase === 'rolled-back'
+      if (!isRolledBack || !isDeepStrictEqual(previous, current.spec)) throw error
+      return await services.replace(current.id, spec, version, call)
+    })
   }
 
   async #create(spec: ServiceSpec, call: Call): Promise<Service> {
