@@ -64,6 +64,10 @@ t.test('over the quota only the writer stops, and it returns after a clean-up', 
   await waits('uploads.1', /hold 8 MiB, and its quota volumeBytes is 5 MiB; delete files with/)
   t.equal((await team.volumes.get('uploads')).sizeBytes, 8 * mebibyte)
   t.match(await titles(), 'Namespace team is over its quota volumeBytes')
+  await t.rejects(
+    team.volumes.import('more', [spawnSync('tar', ['-c', '-C', `${disk}/volumes`, 'metadata.db']).stdout]),
+    /over the quota volumeBytes/,
+  )
   const client = new Engine(engine.socket)
   t.ok(
     [...(await sizesByEngine(client, new AbortController().signal)).values()].includes(8 * mebibyte),

@@ -20,6 +20,7 @@ import { copiedWith, schedulesOf } from '../../orchestrator/volumes/schedules.js
 import { absenceOf } from '../../orchestrator/volumes/targets.js'
 import type { Op } from '../../store/command.js'
 import { findNode } from '../../store/index.js'
+import { refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
 import { activeTransferOf, copiesOf, groupOf, isInUse, nodeOfSpare, tasksWithData } from '../../store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
@@ -213,6 +214,9 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
       // Only a service's mount gives the right to a path of the host.
       if (isPath(name) ? view().volume(name) === undefined : !volumeNameForm.test(name) || holdsCopy(name))
         missing('volume', given)
+      // An import over existing data may be the way to clean up.
+      if (!view().volume(name)?.hasData)
+        refuseOverQuota(view(), context.namespace, 'volumeBytes', { subject: dataWords(name), more: 1 })
       const id = idFrom(context.requestId)
       await awaitDeletions(name, context)
       const earlier = [...view().spares()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
