@@ -38,6 +38,20 @@ t.test('a replica on a down node does not count as running', async (t) => {
   }
 })
 
+t.test('a task that starts between two readings has not passed its port check', async (t) => {
+  const task = { name: 'web.1', slot: 1, why: '', specVersion: 1, current: true, observed: 'running', desired: 'running' }
+  for (const running of [0, 1]) {
+    const service = { id: 's', name: 'web', spec: { routes: [{ host: 'web.test' }] }, desired: 1, specVersion: 1, running }
+    const caller = {
+      call: async (verb: string) => (verb === 'services.get' ? service : { items: [task] }),
+      async *stream() {},
+    } as unknown as ControlCaller
+    const steps = converge(caller, new ManualClock(), 'web', { monitorMs: 0 })
+    t.match((await steps.next()).value, { phase: running === 0 ? 'verifying' : 'converged' })
+    await steps.return(undefined)
+  }
+})
+
 t.test('a stale answer does not count as convergence', async (t) => {
   const task = {
     name: 'web.1',

@@ -36,9 +36,14 @@ export async function judgeService(caller: ControlCaller, reading: ServiceReadin
   // Without a change of its own, `converge` waits until a lost slot runs again.
   const followsChange = (awaited !== undefined || hasSeenRollout) && !isUnderWay(service.rollout) && service.job === undefined
   const inMode = outlookInMode(service, tasks, followsChange ? outlookWithoutHomeless : outlookOfService)
-  const outlook = outlookInRollout(service, service.portCheck ? { ...inMode, isReached: false } : inMode, monitorMs)
+  const outlook = outlookInRollout(service, awaitsPort(service, inMode) ? { ...inMode, isReached: false } : inMode, monitorMs)
   const failure = await failureOf(caller, service, tasks, { awaited, exhausted: outlook.exhausted })
   return { outlook, failure: failure ?? (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, tasks)) }
+}
+
+/** The service is read before its tasks, and says nothing of its ports until one of them runs. */
+function awaitsPort({ portCheck, running, ports, spec }: Service, { onTrial }: Outlook): boolean {
+  return portCheck !== undefined || ((spec.routes ?? ports) !== undefined && running === 0 && onTrial.length > 0)
 }
 
 /** The pause is reported only if it keeps a slot from running, and only once the other slots run. */
