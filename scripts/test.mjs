@@ -1,6 +1,6 @@
 // Runs the checks and tests of suites or parts, and ends with the true count: `N passed, N failed[, N skipped]`.
 // Leaf assertions of tap are not counted; each `t.test(...)` that holds assertions of its own is one test, and so is each check below.
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -36,9 +36,7 @@ const processors = Math.min(2, availableParallelism())
 
 const allNames = listNames()
 const plan = readPlan()
-/** The release suite also runs on the engine that `.ci/run` has unpacked. */
-const unpacked = plan.suite.includes('release') ? ['/usr/local/lib/skein-test-engine'].find(existsSync) : undefined
-const otherEngine = plan.engine ? resolve(plan.engine) : unpacked
+const otherEngine = plan.engine && resolve(plan.engine)
 const record = new Record([records.committed, records.local])
 const progress = new Progress()
 /** The reason of each skipped test. */
@@ -68,6 +66,10 @@ async function runTests() {
   const isSolitary = (name) => solitary.includes(batchOf(name))
   const together = names.filter((name) => !isSolitary(name))
   const again = otherEngine ? onSecondEngine(plan) : []
+  if (!otherEngine && whole.includes('release')) {
+    progress.counts.skipped++
+    skips.push('there is no second engine; .ci/run unpacks one, and --engine names another')
+  }
   const portable = together.filter((name) => isInSuite('quick', name) || onEachNode.includes(name))
   const checks = [...new Set(whole.flatMap((suite) => checksOf[suite] ?? []))]
   const jobs = [
@@ -90,8 +92,8 @@ async function runTests() {
 
 async function check(name, command, ...args) {
   const { failed, output } = await progress.during(name, () => runCommand(command, args))
-  progress.say(`${failed ? 'FAILED' : 'ok'}  ${name} (${progress.seconds.get(name)} s)`)
   if (failed) report(`not ok: ${name}\n${output}`)
+  else progress.say(`ok  ${name} (${progress.seconds.get(name)} s)`)
   return !failed
 }
 

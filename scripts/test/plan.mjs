@@ -1,4 +1,5 @@
 // Turns the runner's command line into what it runs. CONTRIBUTING.md describes the flags.
+import { existsSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { filesOf, partsOf } from './parts.mjs'
 import { isInSuite, moreSeeds, suites, tiers } from './suites.mjs'
@@ -13,6 +14,9 @@ const options = {
   times: { type: 'boolean' },
 }
 
+/** Where `.ci/run` unpacks the second engine. */
+const engineOfCi = '/usr/local/lib/skein-test-engine'
+
 /**
  * Returns the flags' values, the `names` of the files to run, and the suites that run `whole`, with their checks.
  * @throws an error whose message is for the user
@@ -24,7 +28,8 @@ export function planOf(args, allNames) {
   const namesIn = (some) =>
     allNames.filter((name) => some.some((suite) => isInSuite(suite, name)) || (values['all-seeds'] && moreSeeds.includes(name)))
   const givenOr = (usual) => (values.suite.length > 0 ? values.suite : usual)
-  const flags = { ...values, maySkip: new RegExp(values['may-skip']) }
+  const engine = values.engine ?? (values.suite.includes('release') && existsSync(engineOfCi) ? engineOfCi : undefined)
+  const flags = { ...values, engine, maySkip: new RegExp(values['may-skip']) }
   if (parts.length === 0) return { ...flags, whole: givenOr(['main']), names: namesIn(givenOr(['main'])) }
 
   const names = parts.flatMap((part) => {
