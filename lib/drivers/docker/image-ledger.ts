@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { abortable } from '../../base/abort.js'
 import type { EngineStore } from '../engine-store.js'
 import { type Engine, ignoring, statusOf } from './engine.js'
@@ -22,6 +23,7 @@ export class ImageLedger {
   readonly #cluster: () => string
   /** Until when each image id is protected. The leader's list may be older than a pull or a build. */
   readonly #heldUntilMs = new Map<string, number>()
+  readonly #ownTags = new Set<string>()
   #pruning: Promise<unknown> = Promise.resolve()
 
   constructor(cluster: () => string) {
@@ -37,6 +39,19 @@ export class ImageLedger {
     this.#heldUntilMs.set(id, Math.max(this.#heldUntilMs.get(id) ?? 0, performance.now() + forMs))
   }
 
+  /** Runs a build with a tag of its own. containerd's store may lose an image whose only name another build takes. */
+  async withOwnTag<T>(engine: Engine, build: (tag: string) => Promise<T>): Promise<T> {
+    const tag = noteOf(this.#cluster(), 'building', randomUUID())
+    this.#ownTags.add(tag)
+    try {
+      return await build(tag)
+    } finally {
+      // A failed build has no tag. A tag that stays is a note, and goes with its image.
+      await engine.call('DELETE', `/images/${tag}`).catch(() => undefined)
+      this.#ownTags.delete(tag)
+    }
+  }
+
   /** Runs a pull, build or push of `name`, and marks the names that it added. An image that a user already had gets no mark. */
   async bring<T>(
     engine: Engine,
@@ -44,12 +59,12 @@ export class ImageLedger {
     holdMs: number,
     signal: AbortSignal,
     work: () => Promise<T>,
-    refOf: (result: T) => string = () => name,
+    ref = name,
   ): Promise<T> {
     await abortable(this.#pruning, signal, 'pull')
     const before = await listImages(engine, signal)
     const result = await work()
-    const image = await inspectImage(engine, refOf(result), signal)
+    const image = await inspectImage(engine, ref, signal)
     if (image === undefined) throw new Error('the engine reported success, but does not have the image')
     this.hold(image.Id, holdMs)
     const was = before.find(({ Id }) => Id === image.Id)
@@ -83,7 +98,8 @@ export class ImageLedger {
         for (const name of namesOfRemoved(this.#cluster(), image, namespaces)) await untag(engine, image.Id, name, signal)
       const names = reason === undefined ? namesToDelete(this.#cluster(), image, restoredFrom) : []
       if (names.length === 0) continue
-      if ((await hasContainers(engine, image.Id, signal)) || this.#heldUntilMs.has(image.Id)) isDone = false
+      const isBuilding = names.some((name) => this.#ownTags.has(name))
+      if (isBuilding || (await hasContainers(engine, image.Id, signal)) || this.#heldUntilMs.has(image.Id)) isDone = false
       else for (const name of names) await untag(engine, image.Id, name, signal)
     }
     return isDone

@@ -23,11 +23,12 @@ export function markOf(cluster: string, id: string, name: string): string {
 
 /**
  * A mark that records a fact about an image, and makes none of its names the cluster's.
+ * - `building`: the result of one build, until it has its name
  * - `built`, `pushed`: the result of a build under `name`
  * - `held`: a user's image that a version needs. Without a name, it would be lost to a rebuild or to `docker image prune`
  * - `lent`: this cluster has given the image the tag `name`, for a namespace
  */
-export function noteOf(cluster: string, fact: 'built' | 'pushed' | 'held' | 'lent', id: string, name = id): string {
+export function noteOf(cluster: string, fact: 'building' | 'built' | 'pushed' | 'held' | 'lent', id: string, name = id): string {
   return `${markPrefix}${cluster}:${fact}-${hashOf(`${id} ${spellingOf(name)}`)}`
 }
 
@@ -57,7 +58,7 @@ export function spellingOf(name: string): string {
 
 /** True for a named image that no cluster brought. */
 export function isForeign(image: ListedImage): boolean {
-  const names = namesOf(image)
+  const names = namesOf(image).filter((name) => !(isMark(name) && /:building-|@/.test(name)))
   return names.length > 0 && !names.some((name) => isMark(name) && /:[0-9a-f]{16}$/.test(name))
 }
 

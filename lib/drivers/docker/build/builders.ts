@@ -23,8 +23,8 @@ export interface BuildJob extends BuildOrder {
   readonly output: readonly string[]
   /** Receives the id of each stage that the classic builder leaves as an image. */
   staged(id: string): void
-  /** Receives the id of each finished image. The last is the result, whose tag another build may take at any time. */
-  built(id: string): void
+  /** The name that the result gets. No other build has it. */
+  readonly tag: string
 }
 
 /** BuildKit's own limit. */
@@ -109,7 +109,6 @@ async function buildWithKit(job: BuildJob, dockerfile: string, context: readonly
     const trace = new Trace()
     for await (const { id, aux } of eventsOf(engine, '/build', { query, signal }))
       if (id === 'moby.buildkit.trace' && typeof aux === 'string') job.print(trace.linesOf(Buffer.from(aux, 'base64')).join('\n'))
-      else if (id === 'moby.image.id' && typeof aux === 'object' && aux.ID !== undefined) job.built(aux.ID)
   } finally {
     session.close()
   }
@@ -127,14 +126,12 @@ export async function buildClassic(job: BuildJob, facts: DockerfileFacts, archiv
     signal,
   })) {
     job.print(stream ?? (id === undefined ? (status ?? '') : ''))
-    if (typeof aux !== 'object' || aux.ID === undefined) continue
-    job.staged(aux.ID)
-    job.built(aux.ID)
+    if (typeof aux === 'object' && aux.ID !== undefined) job.staged(aux.ID)
   }
 }
 
-function queryOf({ settings }: BuildJob, defaults: Readonly<Record<string, string>>) {
-  const { image, dockerfile, args, labels = {}, target, network, platform, noCache, pull } = settings
+function queryOf({ settings, tag }: BuildJob, defaults: Readonly<Record<string, string>>) {
+  const { dockerfile, args, labels = {}, target, network, platform, noCache, pull } = settings
   const texts = { buildargs: JSON.stringify({ ...defaults, ...args }), labels: JSON.stringify(labels) }
-  return { t: image, dockerfile, target, platform, pull, networkmode: network, nocache: noCache, forcerm: true, ...texts }
+  return { t: tag, dockerfile, target, platform, pull, networkmode: network, nocache: noCache, forcerm: true, ...texts }
 }

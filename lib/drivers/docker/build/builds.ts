@@ -16,7 +16,7 @@ import { lendImage, lendTag } from '../tenant-images.js'
 import { type BuildOrder, buildImage } from './builders.js'
 import type { BuildCache } from './cache.js'
 import { ContextFile } from './context-file.js'
-import { inTurnFor, pushAs } from './push-turns.js'
+import { giveName, inTurnFor } from './name-turns.js'
 import { buildForTenant, type TenantWorld, underPublicName } from './tenant-build.js'
 
 export interface BuildWorld extends TenantWorld {
@@ -92,38 +92,37 @@ class Build {
   }
 
   async #run(world: BuildWorld, given: BuildOrder): Promise<void> {
-    const { engine, cluster, ledger } = world
-    const [image, { signal }] = [scopedImage(given, given.settings.image), this.#cancelled]
-    const bring = (work: () => Promise<string>, refOf: (result: string) => string) =>
-      ledger.bring(engine, image, undeployedMs, signal, work, refOf)
+    const [{ engine, ledger }, { signal }] = [world, this.#cancelled]
     try {
       const order = await withHelpedLogins(world, given, signal)
-      const ref = await bring(
-        async () => (await this.#build(world, order)) ?? image,
-        (built) => built,
-      )
-      const { Id = '', RepoTags, RepoDigests } = (await inspectImage(engine, ref, signal)) ?? {}
-      const note = noteOf(cluster, order.push ? 'pushed' : 'built', Id, image)
-      const pushed = RepoTags?.includes(note) ? RepoDigests : undefined
-      const push = () => this.#push(engine, order, pushed ?? [])
-      const end =
-        order.namespace !== undefined
-          ? await this.#handToTenant(world, order, Id, push)
-          : order.push
-            ? {
-                digest: await bring(
-                  () => pushAs(engine, Id, image, signal, push),
-                  () => Id,
-                ),
-              }
-            : {}
-      await tagImage(engine, Id, note, signal)
-      this.#end = order.store === undefined ? end : { saved: await this.#save(world, order, Id) }
+      const { id, ...end } = await ledger.withOwnTag(engine, async (tag) => {
+        const image = scopedImage(order, order.settings.image)
+        await ledger.bring(engine, image, undeployedMs, signal, () => this.#build(world, order, tag), tag)
+        return await inTurnFor(engine, image, signal, () => this.#publish(world, order, tag))
+      })
+      this.#end = order.store === undefined ? end : { saved: await this.#save(world, order, id) }
     } catch (error) {
       this.#end = { failure: failureOf(error).why }
     }
     this.#context.destroy()
     this.#wake()
+  }
+
+  /** Gives the built image its name, and pushes it. */
+  async #publish(world: BuildWorld, order: BuildOrder, tag: string): Promise<{ id: string; digest?: string }> {
+    const { engine, cluster, ledger } = world
+    const [image, { signal }] = [scopedImage(order, order.settings.image), this.#cancelled]
+    await giveName(engine, tag, image, signal)
+    const { Id: id = '', RepoTags, RepoDigests } = (await inspectImage(engine, tag, signal)) ?? {}
+    const note = noteOf(cluster, order.push ? 'pushed' : 'built', id, image)
+    const pushed = RepoTags?.includes(note) ? RepoDigests : undefined
+    const push = () => this.#push(engine, order, pushed ?? [])
+    const end =
+      order.namespace !== undefined
+        ? await this.#handToTenant(world, order, id, push)
+        : order.push && { digest: await ledger.bring(engine, image, undeployedMs, signal, push) }
+    await tagImage(engine, id, note, signal)
+    return { id, ...end }
   }
 
   /** Also gives the image the name under which this node's tasks look for it, so that they need not load it. */
@@ -150,16 +149,13 @@ class Build {
     return { digest }
   }
 
-  /** Resolves with the image's id, unless the builder names none. */
-  async #build(world: BuildWorld, order: BuildOrder): Promise<string | undefined> {
+  async #build(world: BuildWorld, order: BuildOrder, tag: string): Promise<void> {
     const { signal } = this.#cancelled
     const context = await ContextFile.of(addAbortSignal(signal, this.#context))
-    const [print, staged] = [(text: string) => this.#print(text), (id: string) => void this.#stages.push(id)]
-    const ids: string[] = []
-    const built = (id: string) => void ids.push(id)
-    const job = { ...order, engine: world.engine, context, signal, print, staged, built, output: this.#lines }
+    const print = (text: string) => this.#print(text.replaceAll(tag, order.settings.image))
+    const staged = (id: string) => void this.#stages.push(id)
+    const job = { ...order, engine: world.engine, context, signal, print, staged, tag, output: this.#lines }
     await (order.namespace === undefined ? buildImage(job) : buildForTenant(world, job)).finally(() => context.close())
-    return ids.at(-1)
   }
 
   /** @param pushed The image's references with a digest, if an earlier build gave the same image and pushed it. */

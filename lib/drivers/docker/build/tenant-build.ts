@@ -15,6 +15,7 @@ import { failureOf, inspectImage, tagImage } from '../image-requests.js'
 import { lendImage, pinForTenant } from '../tenant-images.js'
 import { type BuildJob, buildClassic, dockerfileOf } from './builders.js'
 import { platformArgs } from './choose-builder.js'
+import { giveName } from './name-turns.js'
 import { confineDockerfile, isPlainTrigger } from './tenant-dockerfile.js'
 
 export interface TenantWorld {
@@ -40,7 +41,7 @@ export async function buildForTenant(world: TenantWorld, job: BuildJob): Promise
   const ignored = `.dockerignore\n${dockerfile}\n`
   const archive = job.context.archiveBetween([dockerfile, text], ['.dockerignore', ignored], settings.dockerfile)
   const build = (network: string): Promise<void> => {
-    const own = { ...settings, image: scopedImage(job, settings.image), dockerfile, network, target: undefined, pull: false }
+    const own = { ...settings, dockerfile, network, target: undefined, pull: false }
     return buildClassic({ ...job, settings: own, logins: {} }, facts, archive)
   }
   const { network = 'default' } = settings
@@ -79,14 +80,13 @@ async function fetchBase({ cluster, ledger }: TenantWorld, job: BuildJob, { imag
  * @throws {Error} if the name is in use on this engine
  */
 export async function underPublicName<T>(engine: Engine, id: string, image: string, push: () => Promise<T>): Promise<T> {
-  const { registry, repository, tag } = parseImage(image)
   const note = pushingNote(image)
   // A cancelled build must still take the name away.
   const signal = new AbortController().signal
   if ((await inspectImage(engine, image, signal)) !== undefined)
     throw new Error(`the push failed: the name ${image} is in use on this node; choose another tag`)
   await tagImage(engine, id, note, signal)
-  await engine.call('POST', `/images/${id}/tag`, { query: { repo: `${registry}/${repository}`, tag } })
+  await giveName(engine, id, image, signal)
   try {
     return await push()
   } finally {
