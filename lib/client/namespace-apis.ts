@@ -21,6 +21,13 @@ interface Made {
   readonly coordinator: Coordinator
 }
 
+const names = new WeakMap<Cluster, string>()
+
+/** The name with which `cluster.namespace()` gave this object. Undefined for a peer or client itself. */
+export function namespaceOfApi(api: Cluster): string | undefined {
+  return names.get(api)
+}
+
 /**
  * An object that nobody uses is left to the garbage collector, so a platform may touch any number of namespaces. Each part of an
  * object, and each of its leases and subscriptions, refers to its caller, and the caller keeps the object.
@@ -76,6 +83,7 @@ export class NamespaceApis {
       namespace: this.get,
     }
     const made: Made = { api, coordinator }
+    names.set(api, name)
     this.#made.set(name, new WeakRef(made))
     this.#keptBy.set(caller, made)
     this.#collected.register(made, name)

@@ -1,7 +1,9 @@
 import { systemClock } from '../base/system.js'
 import { connect } from '../client/connect.js'
+import { namespaceOfApi } from '../client/namespace-apis.js'
 import type { Cluster } from '../contract/cluster.js'
 import { checkDashboardOptions, type DashboardOptions } from '../model/dashboard-options.js'
+import { allNamespaces } from '../model/namespace.js'
 import type { Dashboard } from './types.js'
 
 /** A dashboard that `serveDashboard` has started. */
@@ -12,7 +14,7 @@ export interface ServedDashboard extends Dashboard, AsyncDisposable {
 
 /**
  * Serves the dashboard from a client, until `stop()`. A link sees and does at most what `cluster` may. A visitor with an access
- * key gets the rights of that key instead.
+ * key gets the rights of that key instead. The links of `cluster.namespace('shop')` stay in that namespace, and drain no node.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PORT_IN_USE
  * @example
  * import { serveDashboard } from 'skein'
@@ -23,7 +25,14 @@ export interface ServedDashboard extends Dashboard, AsyncDisposable {
 export async function serveDashboard(cluster: Cluster, o: DashboardOptions = {}): Promise<ServedDashboard> {
   const options = checkDashboardOptions(o)
   const web = await import('../web/dashboard/server.js')
-  const { address, url, link, stop } = await web.serveDashboard({ ...options, cluster, clock: systemClock, connect })
+  const namespace = namespaceOfApi(cluster)
+  const { address, url, link, stop } = await web.serveDashboard({
+    ...options,
+    cluster,
+    namespace: namespace === allNamespaces ? undefined : namespace,
+    clock: systemClock,
+    connect,
+  })
   return {
     address,
     url,

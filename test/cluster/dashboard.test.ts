@@ -142,6 +142,31 @@ t.test('a key that is unsuited, mistyped or sent in the clear is refused with th
   })
 })
 
+t.test('the links of one namespace’s dashboard stay inside it, from the command and from code', async (t) => {
+  const command = skein('dashboard', '--connect', invite.manager, '--namespace', 'shop')
+  await using served = await serveDashboard(shop)
+  const web = await manager.services.get('web')
+  for (const url of [(await command.next()).url, served.link({ operate: true })]) {
+    const link = await visit(url, url.split('=')[1]!)
+    t.match(await (await link.get('session')).json(), { identity: { mayOperate: true, mayDrain: false } })
+    const reads = [`service/${cart.id}`, `service/${web.id}`, 'stack/app', 'stack/*%2Fapp', 'stackRollback/app?to=1', 'drain/w1']
+    t.strictSame(await Promise.all(reads.map(async (path) => (await link.get(path)).status)), [200, 404, 403, 403, 403, 403])
+    const actions = [
+      { verb: 'restart', target: web.id },
+      { verb: 'rollbackStack', target: 'app', to: 1 },
+      { verb: 'activate', target: 'w1' },
+    ]
+    t.strictSame(await Promise.all(actions.map(link.act)), [404, 403, 403])
+    let seen = await (await link.get('taskUsage/w1?of=node')).text()
+    for await (const text of (await link.get('state')).body!.pipeThrough(new TextDecoderStream())) {
+      seen += text
+      if (['services', 'tasks', 'events'].every((table) => seen.includes(`"table":"${table}"`))) break
+    }
+    t.notMatch(seen, web.id)
+  }
+  t.equal(await command.end('SIGTERM'), 0)
+})
+
 t.test('the command serves TLS, and its --read-only holds for keys too', async (t) => {
   await writeFile(join(dir, 'tls.pem'), pem)
   const command = skein('dashboard', '--connect', invite.manager, '--read-only', '--tls-cert', join(dir, 'tls.pem'))
