@@ -1,6 +1,7 @@
 import t from 'tap'
 import { planBlobs } from '../../lib/manager/blobs/placement.js'
 import { refuseEndState } from '../../lib/manager/control/end-state.js'
+import { blobsMax } from '../../lib/model/blob.js'
 import { keyIn } from '../../lib/model/lease.js'
 import { jobKey } from '../../lib/model/queue.js'
 import { findNamespace } from '../../lib/store/nouns/namespace/queries.js'
@@ -105,4 +106,49 @@ t.test('volumes count from the specs, and a namespace that is then over its quot
   const task = mounting('slot-{{.Task.Slot}}')
   cluster.write('blog/db', { task })
   t.throws(() => cluster.write('blog/db', { task, mode: { replicas: 2 } }), /quota volumes/)
+})
+
+function tag(cluster: TenantCluster, name: string, digit: number): void {
+  const image = { namespace: 'shop', digest: digestOf(digit), platform: 'linux/amd64', layers: [], isBuilt: true }
+  cluster.apply({ op: 'image.tag', ...image, name })
+}
+
+t.test('the quota of images takes an old name, and no release', async (t) => {
+  const cluster = new TenantCluster({ shop: { quota: { images: 2 } } }, 6)
+  for (const digit of [1, 2, 3, 4, 5]) {
+    release(cluster, digit, digit === 2 ? 'succeeded' : 'failed')
+    if (digit > 2) tag(cluster, `app:${digit}`, digit)
+  }
+  t.strictSame(
+    [digitsIn(cluster, 'shop'), Array.from(cluster.tables.imageTags(), ({ name }) => name)],
+    ['12345', ['app:4', 'app:5']],
+  )
+})
+
+t.test("a dead client's upload gives way, but not while a deploy may still use it", async (t) => {
+  const cluster = new TenantCluster({ shop: { quota: { blobs: 2 } } }, 6)
+  release(cluster, 1, 'succeeded')
+  upload(cluster, 'shop', 2)
+  t.throws(() => upload(cluster, 'shop', 3), /quota blobs/)
+  cluster.nowMs += 600_000
+  upload(cluster, 'shop', 3)
+  t.equal(digitsIn(cluster, 'shop'), '13')
+})
+
+t.test("at the cluster's limit of blobs the largest history gives way, and live work never does", async (t) => {
+  const cluster = new TenantCluster({ shop: {}, blog: {}, late: {} }, 6)
+  const { tables } = cluster
+  upload(cluster, 'blog', 1)
+  cluster.nowMs += 4_000_000
+  for (const digit of [1, 2, 3, 4]) release(cluster, digit, digit === 2 ? 'succeeded' : 'failed')
+  upload(cluster, 'late', 1)
+  const fresh = tables.blob(digestOf(1), 'late')!
+  for (let at = tables.blobCount(); at < blobsMax; at++)
+    tables.write({ kind: 'blob', key: `busy/${at}`, record: { ...fresh, namespace: 'busy', digest: `${at}` } })
+  const left = () => ['shop', 'blog'].map((name) => digitsIn(cluster, name))
+  upload(cluster, 'late', 2)
+  t.strictSame(left(), ['14', '1'])
+  for (const digit of [3, 4]) upload(cluster, 'late', digit)
+  t.throws(() => upload(cluster, 'late', 5), /ERR_SKEIN_TOO_LARGE/)
+  t.strictSame(left(), ['14', ''])
 })

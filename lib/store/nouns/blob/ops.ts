@@ -10,7 +10,7 @@ import { reclaims } from '../namespace/history.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { fitsQuota, refuseOverQuota } from '../namespace/quotas.js'
 import { neededBlobs, pausedSinceRestore, withLayers } from './queries.js'
-import { reclaimBlobs, reclaimSharedBlobs } from './reclaim.js'
+import { reclaimOwn, reclaimShared } from './reclaim.js'
 import { blobKey } from './rows.js'
 
 const ofBlob = { namespace: optional(string), digest: string }
@@ -27,12 +27,13 @@ export const blobOps = {
       const was = draft.tables.blob(digest, namespace)
       if (was === undefined) {
         const { tables } = draft
-        reclaimBlobs(
+        reclaimOwn(
           draft,
+          'blobs',
           namespace,
           () => fitsQuota(tables, namespace, 'blobs', 1) && fitsQuota(tables, namespace, 'blobBytes', sizeBytes),
         )
-        reclaimSharedBlobs(draft, () => tables.blobCount() < blobsMax)
+        reclaimShared(draft, 'blobs', blobsMax)
       }
       if (was === undefined && draft.tables.blobCount() >= blobsMax) throw tooMany('files and layers', blobsMax)
       const isKept = was !== undefined && (was.file !== undefined || was.sizeBytes === sizeBytes)
@@ -77,8 +78,8 @@ export const blobOps = {
     (draft, { namespace, digest, name, platform, layers, isBuilt }) => {
       const { tables, atMs } = draft
       const more = tables.imageTag(name, namespace) === undefined ? 1 : 0
-      reclaimBlobs(draft, namespace, () => fitsQuota(tables, namespace, 'images', more))
-      reclaimSharedBlobs(draft, () => tables.imageTagCount() + more <= tagsMax)
+      reclaimOwn(draft, 'names', namespace, () => fitsQuota(tables, namespace, 'images', more))
+      if (more > 0) reclaimShared(draft, 'names', tagsMax)
       const [config] = [digest, ...layers].map((each) => storedBlob(draft, each, namespace))
       if (tables.imageTagCount() + more > tagsMax) throw tooMany('images', tagsMax)
       refuseOverQuota(tables, namespace, 'images', { subject: `image ${name}`, more })

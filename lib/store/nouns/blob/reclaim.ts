@@ -7,32 +7,48 @@ import { dropHistoryOf, lastUsesIn, reclaims, stillUsed } from '../namespace/his
 import { withLayers } from './queries.js'
 import { blobKey } from './rows.js'
 
-/** Drops the namespace's history, the oldest first, until there is room. A refusal of the command brings all of it back. */
-export function reclaimBlobs(draft: Draft, namespace: string | undefined, hasRoom: () => boolean): void {
-  if (namespace !== undefined && reclaims(draft.tables) && !hasRoom())
-    dropUntil(draft, namespace, dispensableIn(draft, namespace), hasRoom)
-}
+/**
+ * An upload that no deploy has used for this long gives way after all history, because its client has probably died. A shorter
+ * time fails more deploys with several slow builds; a longer time refuses the next deploy for longer.
+ */
+const abandonedMs = 10 * 60_000
+/** A search of all namespaces stalls apply, so each one frees this much more than the shared limit asks for. */
+const sharedHeadroom = 100
 
-/** At a limit of the whole cluster, the namespace with the most history gives way first. */
-export function reclaimSharedBlobs(draft: Draft, hasRoom: () => boolean): void {
-  if (!reclaims(draft.tables) || hasRoom()) return
-  const histories = Array.from(new Set(Array.from(draft.tables.blobs(), namespaceOf)), (namespace) => {
-    const groups = dispensableIn(draft, namespace)
-    return { namespace, groups, size: groups.flat().length }
-  })
-  for (const { namespace, groups } of histories.sort((a, b) => b.size - a.size)) dropUntil(draft, namespace, groups, hasRoom)
-}
-
+/** A limit of names takes only the names. Releases hold their images by digest. */
+type Sort = 'blobs' | 'names'
 type Groups = readonly (readonly StoredBlob[])[]
 
+const droppers = { blobs: dropBlobs, names: dropNames }
+
+/** Drops the namespace's history, the oldest first, until there is room. A refusal of the command brings all of it back. */
+export function reclaimOwn(draft: Draft, sort: Sort, namespace: string | undefined, hasRoom: () => boolean): void {
+  if (namespace === undefined || !reclaims(draft.tables)) return
+  for (const reservedMs of [blobReservedMs, abandonedMs])
+    if (!hasRoom()) droppers[sort](draft, namespace, dispensableIn(draft, namespace, reservedMs), hasRoom)
+}
+
+/** Makes room for one more at a limit of the whole cluster. The namespace with the most history gives way first. */
+export function reclaimShared(draft: Draft, sort: Sort, limit: number): void {
+  const { tables } = draft
+  const count = (): number => (sort === 'blobs' ? tables.blobCount() : tables.imageTagCount())
+  if (!reclaims(tables) || count() < limit) return
+  const histories = Array.from(new Set(Array.from(tables.blobs(), namespaceOf)), (namespace) => {
+    const groups = dispensableIn(draft, namespace, blobReservedMs)
+    return { namespace, groups, size: (sort === 'blobs' ? groups.flat() : namesOf(draft, namespace, groups)).length }
+  })
+  for (const { namespace, groups } of histories.sort((a, b) => b.size - a.size))
+    if (count() >= limit) droppers[sort](draft, namespace, groups, () => count() < limit - sharedHeadroom)
+}
+
 /** Blobs with the same last use go together, so no image outlives one of its layers. Oldest first. */
-function dispensableIn({ tables, atMs }: Draft, namespace: string): Groups {
+function dispensableIn({ tables, atMs }: Draft, namespace: string, reservedMs: number): Groups {
   const [uses, blobs] = [lastUsesIn(tables, namespace), [...tables.blobsIn(namespace)]]
   // A reservation from before the last use belongs to a deploy that has ended.
-  const reserved = blobs.filter(
-    ({ digest, reservedUntilMs }) =>
-      reservedUntilMs > atMs && reservedUntilMs - blobReservedMs >= (uses.get(digest) ?? -Infinity),
-  )
+  const reserved = blobs.filter(({ digest, reservedUntilMs }) => {
+    const reservedAtMs = reservedUntilMs - blobReservedMs
+    return reservedAtMs + reservedMs > atMs && reservedAtMs >= (uses.get(digest) ?? -Infinity)
+  })
   const pushed = [...tables.imageTagsIn(namespace)].filter(({ isBuilt }) => !isBuilt)
   const kept = new Set(
     withLayers(
@@ -51,13 +67,26 @@ function dispensableIn({ tables, atMs }: Draft, namespace: string): Groups {
   return [...groups].sort(([a], [b]) => a - b).map(([, group]) => group)
 }
 
-function dropUntil(draft: Draft, namespace: string, groups: Groups, hasRoom: () => boolean): void {
+function dropBlobs(draft: Draft, namespace: string, groups: Groups, hasRoom: () => boolean): void {
   for (const group of groups) {
     if (hasRoom()) return
     const digests = new Set(group.map(({ digest }) => digest))
     dropHistoryOf(draft, namespace, digests)
     for (const digest of digests) draft.write({ kind: 'blob', key: blobKey(namespace, digest), record: undefined })
-    for (const { name, digest } of draft.tables.imageTagsIn(namespace))
-      if (digests.has(digest)) draft.write({ kind: 'imageTag', key: blobKey(namespace, name), record: undefined })
+    dropNames(draft, namespace, [group], () => false)
   }
+}
+
+function dropNames(draft: Draft, namespace: string, groups: Groups, hasRoom: () => boolean): void {
+  for (const name of namesOf(draft, namespace, groups)) {
+    if (hasRoom()) return
+    draft.write({ kind: 'imageTag', key: blobKey(namespace, name), record: undefined })
+  }
+}
+
+/** In the order of the groups. */
+function namesOf({ tables }: Draft, namespace: string, groups: Groups): readonly string[] {
+  const names = new Map(groups.flat().map(({ digest }) => [digest, [] as string[]]))
+  for (const { name, digest } of tables.imageTagsIn(namespace)) names.get(digest)?.push(name)
+  return [...names.values()].flat()
 }
