@@ -539,7 +539,7 @@ export class Manager {
       new VolumeKeeper(this.store, clock, this.#engines),
       new DiskKeeper({ store: this.store, clock, logger, engines: this.#engines }),
       new TransferKeeper({ store: this.store, clock, logger, engines: this.#engines, askTask: this.#o.askTask }),
-      new PurgeKeeper({ store: this.store, control: this.control, clock, logger }),
+      new PurgeKeeper({ store: this.store, control: this.control, engines: this.#engines, clock, logger }),
       new RootKeeper(this.store, this.#join, logger),
       new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
       new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),

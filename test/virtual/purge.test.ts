@@ -2,7 +2,22 @@ import t from 'tap'
 import { createQueue } from '../../lib/queue/index.js'
 import { connect, startPeer } from './support.js'
 
-const peer = await startPeer(t, {})
+const codec = { encode: (amount: number) => Uint8Array.of(amount), decode: ([amount = 0]: Uint8Array) => amount }
+
+function counter() {
+  let sum = 0
+  return {
+    codec,
+    apply: (amount: number) => (sum += amount),
+    snapshot: () => [codec.encode(sum)],
+    async restore(chunks: AsyncIterable<Uint8Array>) {
+      for await (const chunk of chunks) sum = codec.decode(chunk)
+    },
+  }
+}
+
+const peer = await startPeer(t, { machines: { counter } })
+const count = async (name: string) => await (await peer.namespace(name).replicate('counter', { codec })).propose(1)
 const { namespaces } = peer
 const purge = { purge: true }
 
@@ -18,6 +33,7 @@ networks: { back: {} }`
   await Promise.all(Array.from({ length: 600 }, (_, at) => team.kv.put(`key ${at}`, 'x')))
   await createQueue(team, 'mail').addMany(Array.from({ length: 600 }, (_, data) => ({ data, group: 'one' })))
   await team.locks.acquire('door')
+  await count(name)
 }
 
 t.test('a purge lists what goes, spares the neighbour, and leaves a namesake nothing', async (t) => {
@@ -29,11 +45,13 @@ t.test('a purge lists what goes, spares the neighbour, and leaves a namesake not
     configs: 1,
     keys: 600,
     queues: 1,
+    'state machines': 1,
     'locks and duties': 1,
   })
   t.strictSame(await namespaces.remove('shop', purge), before)
   await namespaces.create({ name: 'shop' })
   t.strictSame([await namespaces.contents('shop'), await namespaces.contents('blog')], [[], before])
+  t.strictSame([await count('shop'), await count('blog')], [1, 2])
   await namespaces.remove('blog', { ...purge, wait: false })
   await t.rejects(peer.namespace('blog').kv.put('late', 'x'), { code: 'ERR_SKEIN_NOT_FOUND' })
 })

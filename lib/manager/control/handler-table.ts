@@ -55,6 +55,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
       once,
       endpoints: (id) => world.endpoints(id),
     })
+  const volumes = volumeHandlers(world, { submit, once })
   return {
     ...accessHandlers(world, { submit, once }),
     ...clusterHandlers(world, { submit, once }),
@@ -94,10 +95,10 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...storedImageHandlers(world, { submit, once }),
     ...transferHandlers(world, { submit, once }),
     ...usageHandlers(world),
-    ...volumeHandlers(world, { submit, once }),
+    ...volumes,
     ...namespaceHandlers(view, { submit, once }, (name) => refuseUnboundVolumes(world, name), world.engines),
     ...networkHandlers({ view, submit, once }),
-    ...purgeHandlers(view, { submit, once }, volumeHandlers(world, { submit, once })),
+    ...purgeHandlers(view, { submit, once }, volumes),
     ...kvHandlers(store, { submit, once }),
     ...machineHandlers(world, { submit, once }),
     watch: (params, context) => watch(world, params, context),

@@ -42,7 +42,7 @@ import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
 /** An engine that takes longer is left out of the list. */
-const listWithinMs = 5_000
+export const listWithinMs = 5_000
 
 type VolumeWorld = Pick<ControlWorld, 'store' | 'engines' | 'clock'>
 

@@ -9,12 +9,15 @@ import { headOf } from '../../contract/call-options.js'
 import type { NamespaceRef } from '../../model/namespace.js'
 import type { Store } from '../../store/store.js'
 import type { ControlServer } from '../control/control-server.js'
+import { listWithinMs } from '../control/volumes.js'
+import type { Engines } from '../engines/engines.js'
 import type { Keeper } from '../keepers/leadership.js'
-import { isDataGivenUp, nextPurgeOps } from './purge-plan.js'
+import { awaitedNodes, isDataGivenUp, nextPurgeOps, volumeHolders } from './purge-plan.js'
 
 interface PurgeWorld {
   readonly store: Pick<Store, 'view' | 'submit' | 'time' | 'onWrite'>
   readonly control: Pick<ControlServer, 'carryOut'>
+  readonly engines: Pick<Engines, 'ask'>
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -90,18 +93,25 @@ export class PurgeKeeper implements Keeper {
 
   /** A volume that cannot be deleted yet does not keep the others. */
   async #finish(namespace: NamespaceRef): Promise<void> {
-    const { store, control } = this.#world
+    const { store, control, engines } = this.#world
     const head = () => ({
       ...headOf('purge', { signal: this.#stopping.signal, deadlineMs: removeWithinMs }),
       namespace: namespace.name,
     })
-    const failures: unknown[] = []
+    // The list of volumes leaves out an engine that does not answer.
+    const holders = volumeHolders(store.view(), namespace.name, store.time.now())
+    const answers = await Promise.allSettled(
+      holders.map(({ id }) => engines.ask(id, 'listVolumes', {}, listWithinMs, this.#stopping.signal)),
+    )
+    const failures: unknown[] = answers.flatMap((answer) => (answer.status === 'rejected' ? answer.reason : []))
     for (const { name, node = '' } of (await control.carryOut('volumes.list', {}, head())).items) {
       if (!this.#isDue(namespace)) return
       const force = isDataGivenUp(store.view(), node, store.time.now())
       await control.carryOut('volumes.remove', { name, force }, head()).catch((error: unknown) => failures.push(error))
     }
     if (failures.length > 0) throw failures[0]
+    const [awaited] = awaitedNodes(store.view(), namespace.name, store.time.now())
+    if (awaited !== undefined) throw new Error(`node ${awaited.name} still has some of its data`)
     if (this.#isDue(namespace)) await store.submit([{ op: 'namespace.remove', name: namespace.name }], { by: 'leader' })
   }
 }

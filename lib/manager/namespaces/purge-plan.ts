@@ -4,10 +4,12 @@ import { engineDriverOf } from '../../model/driver-status.js'
 import { loginPlaceOf } from '../../model/image.js'
 import { nameKey } from '../../model/lease.js'
 import { defaultNetwork } from '../../model/network.js'
+import type { Node } from '../../model/node.js'
 import { jobStates } from '../../model/queue.js'
 import { isActive } from '../../model/transfer.js'
 import type { Op } from '../../store/command.js'
-import { sparesIn } from '../../store/nouns/transfer/queries.js'
+import { isInUse, nodeOfSpare } from '../../store/nouns/transfer/queries.js'
+import { namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { RowKind } from '../../store/rows.js'
 import type { View } from '../../store/view.js'
 
@@ -51,7 +53,10 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'engines' | 'cluster'>>
   // Each of these removals searches all services.
   secret: (view, namespace) => first(view.secretsIn(namespace), 20).map(({ id }) => ({ op: 'secret.remove', id })),
   config: (view, namespace) => first(view.configsIn(namespace), 20).map(({ id }) => ({ op: 'config.remove', id })),
-  spare: (view, namespace) => first(sparesIn(view, namespace)).map(({ id, kind }) => ({ op: 'spare.drop', id, kind })),
+  spare: (view, namespace) =>
+    first([...view.spares()].filter((each) => each.namespace === namespace && !each.isDropped && !isInUse(view, each))).map(
+      ({ id, kind }) => ({ op: 'spare.drop', id, kind }),
+    ),
   task: (view, namespace) => (first(view.servicesOfTasksIn(namespace), 1).length > 0 ? 'wait' : []),
   network: (view, namespace) =>
     first(
@@ -106,6 +111,29 @@ export function isDataGivenUp(view: View, id: string, nowMs: number): boolean {
   return node.state === 'down'
     ? nowMs - node.stateAtMs >= dataAwaitedMs
     : node.state === 'ready' && engineDriverOf(node) === undefined
+}
+
+/**
+ * The nodes that still have data which no list of volumes shows: copies that are being deleted, and the measured volumes on a
+ * node that is away. A copy on a node that is down is not awaited, because its record outlasts the namespace.
+ */
+export function awaitedNodes(view: View, namespace: string, nowMs: number): readonly Node[] {
+  const isOwn = (name: string): boolean => namespaceOfData(view, name) === namespace
+  const deleting = [...view.spares()]
+    .flatMap((spare) => (spare.isDropped && spare.names.some(isOwn) && nodeOfSpare(view, spare)) || [])
+    .filter(({ state }) => state === 'ready')
+  const away = volumeHolders(view, namespace, nowMs).filter(({ state }) => state !== 'ready')
+  return [...new Set([...deleting, ...away])].filter(({ id }) => !isDataGivenUp(view, id, nowMs))
+}
+
+/** The nodes on which volumes of the namespace were measured, unless their data is given up. */
+export function volumeHolders(view: View, namespace: string, nowMs: number): readonly Node[] {
+  return [...view.disks()]
+    .filter(
+      ({ node, sizes }) =>
+        !isDataGivenUp(view, node, nowMs) && sizes.some(({ name }) => namespaceOfData(view, name) === namespace),
+    )
+    .flatMap(({ node }) => view.node(node) ?? [])
 }
 
 function first<Item>(items: Iterable<Item>, count = rowsPerCommand): readonly Item[] {

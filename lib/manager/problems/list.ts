@@ -8,6 +8,7 @@ import { findBlobs, findCertificates, findTransfers, findVolumes } from './of-da
 import { findDisks, findEarlierData } from './of-disks.js'
 import { findDuties } from './of-duties.js'
 import { findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
+import { findPurges } from './of-purges.js'
 import { findQueues } from './of-queues.js'
 import { findServices } from './of-services.js'
 
@@ -58,6 +59,7 @@ export function findAll(facts: Facts): readonly Found[] {
     ...findVolumes(facts),
     ...findDisks(facts),
     ...findEarlierData(facts),
+    ...findPurges(facts),
     ...findBlobs(facts),
     ...findHosts(facts, nodes),
     ...findReleases(facts),
