@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { type BlobSource, type Source, sendBlobs, sourceOfBytes, sourceOfFile } from '../blobs/index.js'
 import { type Blobs, digestsPerCallMax, type TransferOptions } from '../contract/blobs.js'
-import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
+import { invalidOption, refuseUnknown, sharedOptions, stepOf } from '../contract/call-options.js'
 import { blobsLevel, shortDigest } from '../model/blob.js'
 import type { Calls } from './calls.js'
 
@@ -31,7 +31,7 @@ export function blobsOver(calls: Calls): Blobs {
 
 /** Resolves with the bytes that were sent. Errors begin with `what`. */
 export function send({ call, clock }: Calls, what: string, sources: readonly Source[], o: TransferOptions): Promise<number> {
-  const step = { ...signalOf(o), deadlineMs: stepMs }
+  const step = stepOf(o, stepMs)
   return sendBlobs((verb, params) => call(verb, params, step), clock, sources, o).catch(failureOf(what))
 }
 

@@ -1,7 +1,7 @@
 /** The parts of `Cluster` for images, registries and volumes. */
 
 import { isSkeinError, SkeinError } from '../base/errors.js'
-import { refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
+import { refuseUnknown, sharedOptions, signalOf, stepOf } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { Params } from '../contract/control.js'
 import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../contract/images.js'
@@ -139,7 +139,7 @@ async function storeBuild(
   saved: SavedBuild,
   o: BuildOptions,
 ): Promise<void> {
-  const step = { ...signalOf(o), deadlineMs: transferStepMs }
+  const step = stepOf(o, transferStepMs)
   const sources = saved.blobs.map(({ digest, sizeBytes }) => ({
     digest,
     sizeBytes,

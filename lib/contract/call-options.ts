@@ -2,7 +2,6 @@
 import { nanoid } from 'nanoid'
 import type { Clock } from '../base/clock.js'
 import { invalidOption, refuseUnknown } from '../model/options.js'
-import type { DeployFence } from '../model/release.js'
 import type { Call, CallHead } from './call.js'
 import { deadlineMsMax, requestIdCharsMax } from './call.js'
 
@@ -10,7 +9,7 @@ export { invalidOption, refuseUnknown }
 
 /** A symbol keeps the fence out of the public options. */
 const fenceKey = Symbol('fence')
-type FencedCall = Call & { readonly [fenceKey]?: DeployFence }
+type FencedCall = Call & { readonly [fenceKey]?: CallHead['deploy'] }
 
 const defaultDeadlineMs = 10_000
 /** Every call accepts these options even if it does not use them, because programs share one object between calls. */
@@ -38,12 +37,17 @@ export function headOf(call: string, o: FencedCall | undefined, own: readonly st
 }
 
 /** Makes a call a write of the deploy. */
-export function withFence(o: Call, fence: DeployFence | undefined): FencedCall {
+export function withFence(o: Call, fence: CallHead['deploy']): FencedCall {
   return fence === undefined ? o : { ...o, [fenceKey]: fence }
 }
 
 export function signalOf(o: Call | undefined): Pick<CallHead, 'signal'> {
   return o?.signal === undefined ? {} : { signal: o.signal }
+}
+
+/** The options for a step that has its own deadline. */
+export function stepOf(o: FencedCall | undefined, deadlineMs: number): Call {
+  return { ...withoutRequestId(o), deadlineMs }
 }
 
 /** Options for one step of a compound call. Each step needs its own request id. */

@@ -1,6 +1,6 @@
 /** The options and limits of every call. */
 
-import type { DeployFence } from '../model/release.js'
+import type { DeployFence, StackWrite } from '../model/release.js'
 import type { Principal } from './principal.js'
 
 /** Longest time one call may be given, in milliseconds. */
@@ -51,8 +51,8 @@ export interface CallHead extends StreamHead {
   readonly requestId: string
   readonly deadlineMs: number
   readonly signal?: AbortSignal
-  /** The call is a write of this deploy. */
-  readonly deploy?: DeployFence | undefined
+  /** The call is a write of this deploy or removal. */
+  readonly deploy?: DeployFence | StackWrite | undefined
   /** Asks that the call counts as this node's, even on a manager, whose calls otherwise count as an operator's. */
   readonly by?: string
 }

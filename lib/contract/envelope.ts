@@ -4,6 +4,7 @@ import * as v from 'valibot'
 import { parseHostPort } from '../base/host-port.js'
 import { type KeyHolder, keyRoles, labelOfKey } from '../model/access-key.js'
 import { allNamespaces, defaultNamespace, namespaceForm } from '../model/namespace.js'
+import { stackWriteKinds } from '../model/release.js'
 import { certifiedRoles, type Identity } from '../security/index.js'
 import { type CallHead, deadlineMsMax, requestIdCharsMax, type StreamHead } from './call.js'
 import { traitsOf, type Verb } from './control.js'
@@ -29,12 +30,15 @@ export const callEnvelopeSchema = v.object({
   forwarded: v.boolean(),
   namespace,
   deploy: v.optional(
-    v.object({
-      stack: shortText,
-      place: count,
-      release: v.optional(shortText),
-      handover: v.optional(v.pipe(v.array(shortText), v.maxLength(1_000))),
-    }),
+    v.union([
+      v.object({
+        stack: shortText,
+        place: count,
+        release: v.optional(shortText),
+        handover: v.optional(v.pipe(v.array(shortText), v.maxLength(1_000))),
+      }),
+      v.object({ stack: v.string(), kind: v.picklist(stackWriteKinds) }),
+    ]),
   ),
   ...vouched,
 })
@@ -58,7 +62,7 @@ export function callEnvelope(
     deadlineMs,
     forwarded: hop === 'forwarded',
     ...(node !== undefined && { by: node }),
-    ...(deploy && { deploy }),
+    ...(deploy && ('place' in deploy ? { deploy } : { 'deploy?': deploy })),
     ...marked(principal),
     ...where(namespace),
   }

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError } from '../base/errors.js'
+import { withFence } from '../contract/call-options.js'
 import type { Service } from '../contract/service-state.js'
 import { changedFields } from '../model/changed-fields.js'
 import { modeName } from '../model/mode.js'
@@ -37,7 +38,9 @@ export async function createService(world: ApiWorld, request: ApiRequest): Promi
     sent,
     toSkein({ Name: `service_${randomBytes(4).toString('hex')}`, ...sent }),
   )
-  const { id } = await world.cluster.services.create(spec, request.call).catch((error: unknown) => inSwarmWords(world, error))
+  const { id } = await world.cluster.services
+    .create(spec, asDeploy(request, spec))
+    .catch((error: unknown) => inSwarmWords(world, error))
   return { id, warnings }
 }
 
@@ -55,7 +58,10 @@ export async function updateService(world: ApiWorld, request: ApiRequest): Promi
   // An echo does not ask for another of skein's own builds, which may be the one that was rolled back.
   const readsTag = isForced || !(isDeepStrictEqual(spec.task, was.spec.task) || (isEcho && spec.task.localImage?.stored))
   // Swarm takes any new image, and lets the update fail by its `FailureAction`.
-  const options = { ...request.call, acceptMissingImage: spec.task.image !== was.spec.task.image }
+  const options = {
+    ...(isEcho ? request.call : asDeploy(request, spec)),
+    acceptMissingImage: spec.task.image !== was.spec.task.image,
+  }
   const now = await services
     .replace(was.id, readsTag ? withImageAsSent(spec, sent) : spec, was.version, options)
     .catch((error: unknown) => inSwarmWords(world, error))
@@ -86,6 +92,12 @@ export async function rollBackService(world: ApiWorld, request: ApiRequest): Pro
       : await services.rollback(id, { ...request.call, to })
   const paths = changedFields(spec, now.spec).flatMap(({ path }) => (path === 'note' ? [] : path))
   return [...(paths.length === 0 ? [] : [`the rollback changes ${paths.join(', ')}`]), ...guardWarnings(spec, now.spec)]
+}
+
+/** A whole spec with a stack's label comes from `docker stack deploy`, which overtakes the deploys of that stack. */
+function asDeploy({ call }: ApiRequest, { labels }: ServiceSpec) {
+  const stack = labels?.[stackLabel]
+  return withFence(call, stack === undefined ? undefined : { stack, kind: 'docker' })
 }
 
 async function unchangedService({ cluster }: ApiWorld, { ref, query, call }: ApiRequest): Promise<Service> {

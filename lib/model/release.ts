@@ -103,13 +103,26 @@ export interface DeployFence {
   readonly handover?: readonly string[] | undefined
 }
 
+/**
+ * Marks a write that has no place in line.
+ * - `docker`: `docker stack deploy` sends each service alone. Each write overtakes the deploys that have begun.
+ * - `removal`: a write of `stack rm`. It is refused once the stack was deployed again.
+ */
+export interface StackWrite {
+  readonly stack: string
+  readonly kind: (typeof stackWriteKinds)[number]
+}
+export const stackWriteKinds = ['docker', 'removal'] as const
+
 /** The replicated record of the latest deploy of a stack that has written, or has succeeded unchanged. Earlier deploys are overtaken. */
 export interface StackFence extends InNamespace {
   readonly stack: string
   readonly place: number
   readonly by: string
-  /** The number of the newest release at that time. 0 after a removal of the stack. */
+  /** The number of the newest release at that time, or 0. */
   readonly release: number
+  /** Absent for a deploy by skein's own client. */
+  readonly kind?: StackWrite['kind']
   /** The place of the last deploy that wrote, and the version of that write. Both are 0 before the first write. */
   readonly writer: number
   readonly version: number

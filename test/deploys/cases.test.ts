@@ -3,19 +3,24 @@ import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
 import type { Verb } from '../../lib/contract/control.js'
+import type { Stacks } from '../../lib/contract/stacks.js'
 import { type DeploySite, fileOf, onSite } from './site.js'
 
 const prune = { prune: true }
 
 /** Starts a deploy that prunes, and resolves when it is about to make the call. The returned function lets it finish. */
-async function heldAt(site: DeploySite, at: Verb, file: ReturnType<typeof fileOf>) {
+function heldAt(site: DeploySite, at: Verb, file: ReturnType<typeof fileOf>) {
+  return held(site, at, (stacks) => stacks.deploy(file, prune))
+}
+
+async function held<T>(site: DeploySite, at: Verb, run: (stacks: Stacks) => Promise<T>) {
   const [reached, go] = [deferred(), deferred()]
   const { stacks } = site.client(async (verb) => {
     if (verb !== at) return
     reached.resolve()
     await go.promise
   })
-  const ended = stacks.deploy(file, prune)
+  const ended = run(stacks)
   await Promise.race([reached.promise, ended])
   return () => {
     go.resolve()
@@ -62,6 +67,41 @@ t.test('equal deploys at once all succeed', (t) =>
     await Promise.all([1, 2].map(() => site.client().stacks.deploy(file, prune)))
     await finish()
     t.strictSame(site.running(), ['app_db:v1', 'app_web:v1'])
+  }),
+)
+
+t.test('an overtaken deploy with equal files fails with the later deploy', (t) =>
+  onSite(6, async (site) => {
+    const { stacks } = site.client()
+    await stacks.deploy(fileOf({ web: 'v0' }))
+    for (const afterMs of [0, 300, 700, 5_000]) {
+      const finish = await heldAt(site, 'services.list', fileOf({ web: 'bad' }))
+      await stacks.deploy(fileOf({ web: 'bad' }), { wait: false })
+      await site.sleep(afterMs)
+      await t.rejects(finish(), { code: /ROLLED_BACK|VERSION_CONFLICT/ })
+    }
+  }),
+)
+
+t.test('a removal takes what an earlier deploy has just written, and nothing of a later deploy', (t) =>
+  onSite(7, async (site) => {
+    const { stacks } = site.client()
+    const remove = (own: Stacks) => own.remove('app')
+    await stacks.deploy(fileOf({ web: 'v0' }))
+    for (const web of ['v0', 'v1']) {
+      const finish = await held(site, 'services.remove', remove)
+      await stacks.deploy(fileOf({ web }), prune)
+      await rejects(finish(), /this removal was overtaken by \w/)
+      t.strictSame(site.running(), [`app_web:${web}`])
+    }
+    const removal = await held(site, 'services.remove', remove)
+    const later = await heldAt(site, 'releases.leave', fileOf({ web: 'v1' }))
+    await removal()
+    t.match(await later(), { created: ['app_web'] })
+    const last = await held(site, 'releases.forget', remove)
+    await stacks.deploy(fileOf({ web: 'v1', mailer: 'v1' }))
+    await last()
+    t.strictSame(site.running(), [])
   }),
 )
 

@@ -2,7 +2,8 @@
 import { randomBytes } from 'node:crypto'
 import { chmodSync, mkdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { type BuildSpec, createPeer, dockerDriver } from '../../lib/index.js'
+import { type BuildSpec, createPeer, type DeployOptions, dockerDriver } from '../../lib/index.js'
+import { engineNameOf } from '../../lib/model/stored-image.js'
 import { enterLab, eventually } from '../support/engine.js'
 import { publish, runOn } from '../support/engine-cli.js'
 
@@ -135,4 +136,21 @@ t.test('a stack that is given as text is built from the files that come with it'
   t.ok(converged)
   t.equal(await runOn(engine, 'text_web', 'echo $(ls -A /in) $(/in/d/ä.sh)'), 'Dockerfile d enclosed')
   await peer.stacks.remove('text')
+})
+
+t.test('each deploy runs the image of its own build, and an overtaken deploy leaves the name alone', async (t) => {
+  const text = 'services: { web: { image: shared, build: { context: ., network: host }, deploy: { replicas: 0 } } }'
+  const deploy = (name: string, mark: string, o?: DeployOptions) =>
+    peer.stacks.deploy({ name, text, files: { Dockerfile: `FROM scratch\nCOPY v /v\nLABEL mark=${mark}`, v: '' } }, o)
+  const markOf = async (stack: string) => {
+    const { name = '', stored = '' } = (await peer.services.get(`${stack}_web`)).spec.task.localImage ?? {}
+    return (await docker.getImage(engineNameOf({}, { name, stored })).inspect()).Config.Labels.mark
+  }
+  const stacks = ['one', 'two', 'three']
+  await Promise.all(stacks.map((name) => deploy(name, name)))
+  t.strictSame(await Promise.all(stacks.map(markOf)), stacks)
+  await t.rejects(deploy('one', 'older', { confirm: () => deploy('one', 'newer').then(() => true) }), /was overtaken/)
+  await deploy('one', '', { build: false })
+  t.equal(await markOf('one'), 'newer')
+  t.notMatch((await docker.listImages()).flatMap(({ RepoTags }) => RepoTags).join(), 'building-')
 })

@@ -72,7 +72,7 @@ export async function deployLoaded(
       what: 'confirm',
     })
   const { builds } = first.stack
-  const built = builds.length > 0 ? await withImagesBuilt(flow, { ...given, builds }) : given
+  const built = builds.length > 0 ? await withImagesBuilt(flow, { ...given, builds }, o.place) : given
   // Builds can take minutes, so the cluster is read again afterwards.
   let prepared = built === given ? first : await prepareDeploy(flow, built, o)
   refuseChangedStack(prepared, ifVersion)
@@ -113,7 +113,10 @@ async function attemptDeploy(
     const error = conflict ?? cause
     await release.fail(isOutdated(conflict) ? conflict : cause)
     if (isOutdated(conflict)) {
-      flow.note('rollout', `an earlier deploy has changed ${prepared.stack.name} meanwhile, so the files are compared again`)
+      flow.note(
+        'rollout',
+        `an earlier deploy or removal has changed ${prepared.stack.name} meanwhile, so the files are compared again`,
+      )
       return { conflict }
     }
     flow.emit({ type: 'failed', error, result: record.result() })

@@ -6,9 +6,11 @@ import { SkeinError } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import type { StackBuild } from '../../compose/build-settings.js'
 import type { Stack } from '../../compose/loaded-stack.js'
+import { withFence } from '../../contract/call-options.js'
 import type { BuildSpec, BuiltImage } from '../../contract/images.js'
 import type { Service } from '../../contract/service-state.js'
 import type { StackEvent } from '../../contract/stacks.js'
+import type { DeployFence } from '../../model/release.js'
 import type { ServiceSpec } from '../../model/service.js'
 import type { Workflow } from '../workflow.js'
 
@@ -70,12 +72,18 @@ async function withImagePinned(flow: Workflow, spec: ServiceSpec): Promise<Servi
 }
 
 /** Builds the stack's images, and returns the stack that uses them. Several services may name the image that one of them builds. */
-export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack): Promise<Stack> {
+export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, place: number | undefined): Promise<Stack> {
+  const fence = place === undefined ? undefined : { stack: stack.name, place }
   const specs = new Map(stack.services.map((spec) => [spec.name, spec]))
   const builders = new Set(stack.builds.map(({ service }) => service))
   for (const { service, hasImage: _, context, files, ...settings } of stack.builds) {
     const { image = service, container: { platform } = {} } = (specs.get(service) as ServiceSpec).task
-    const built = await build(flow, service, { ...settings, context: files ?? context, image, ...(platform && { platform }) })
+    const built = await build(flow, service, fence, {
+      ...settings,
+      context: files ?? context,
+      image,
+      ...(platform && { platform }),
+    })
     const users = stack.services.filter(({ name, task }) => name === service || (task.image === image && !builders.has(name)))
     for (const user of users) {
       const { image: name, stored } = built
@@ -94,14 +102,19 @@ export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack):
 const buildGraceMs = 1_000
 
 /** `images.build` has no deadline, so the deadline of the deploy aborts it. @throws {SkeinError} ERR_SKEIN_TIMEOUT */
-async function build(flow: Workflow<StackEvent>, service: string, spec: BuildSpec): Promise<BuiltImage> {
+async function build(
+  flow: Workflow<StackEvent>,
+  service: string,
+  fence: DeployFence | undefined,
+  spec: BuildSpec,
+): Promise<BuiltImage> {
   const { remainingMs: timeoutMs = timerMaxMs, call, clock } = flow
   const late = new AbortController()
   const cancel = clock.after(Math.min(timeoutMs + buildGraceMs, timerMaxMs), () => late.abort())
   const signal = call.signal === undefined ? late.signal : AbortSignal.any([call.signal, late.signal])
   try {
     return await flow.cluster.images.build(spec, {
-      signal,
+      ...withFence({ signal }, fence),
       onOutput: (line) => flow.emit({ type: 'build', service, line }),
       onProgress: (doneBytes, sizeBytes) =>
         flow.emit({ type: 'transfer', service, what: `image ${spec.image}`, doneBytes, sizeBytes }),

@@ -1,11 +1,13 @@
 /** `stacks.remove`, and the removal of services in the order of their dependencies. */
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Call } from '../../contract/call.js'
+import { withFence } from '../../contract/call-options.js'
 import type { StackChange } from '../../contract/releases.js'
 import type { Service } from '../../contract/service-state.js'
-import type { RemovedStack, RemoveStackOptions, StackDetails, StackEvent } from '../../contract/stacks.js'
+import type { RemovedStack, RemoveStackOptions, StackEvent } from '../../contract/stacks.js'
 import type { GoalOutcome } from '../../contract/waiting.js'
 import { resolveDependency } from '../../model/order.js'
+import { stackLabel } from '../../model/stack-label.js'
 import { withoutHistory } from '../releases.js'
 import { reachAll } from '../waiting/goals.js'
 import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
@@ -21,10 +23,15 @@ export async function removeStacks(
   refuseNonFlags(flow.name, { wait })
   const { cluster } = flow
   // Look up all stacks before removing any, so that a typo removes nothing.
-  const stacks = await Promise.all([...new Set([named].flat())].map((name) => remainsOf(flow, name)))
+  const names = [...new Set([named].flat())]
+  await Promise.all(names.map((name) => refuseUnknownStack(flow, name)))
   flow.throwIfOver()
   // The history goes first. That stops a deploy that is still at work, and frees the images together with the services.
-  for (const { name } of stacks) await cluster.releases.forget(name, flow.call).catch(withoutHistory)
+  for (const name of names) await cluster.releases.forget(name, flow.call).catch(withoutHistory)
+  // Such a deploy may have written until now.
+  const stacks = (await Promise.all(names.map((name) => getStack(cluster, name, flow.call).catch(noneIfGone)))).flat()
+  const writeOf = (labels: Service['spec']['labels']) =>
+    withFence(flow.call, { stack: labels?.[stackLabel] ?? '', kind: 'removal' })
   const done: Record<StackChange['kind'], string[]> = { service: [], secret: [], config: [], network: [] }
   const record = (kind: StackChange['kind'], name: string): void => {
     done[kind].push(name)
@@ -37,17 +44,18 @@ export async function removeStacks(
   }
   // Remove services first, because a config in use cannot be removed.
   const services = stacks.flatMap((stack) => stack.services)
-  const ended = await removeInOrder(flow, services, { wait }, (name) => record('service', name)).catch((error: unknown) =>
+  const claim = async ({ spec }: Service) => writeOf(spec.labels)
+  const ended = await removeInOrder(flow, services, { wait, claim }, (name) => record('service', name)).catch((error: unknown) =>
     failed(undefined, error),
   )
   for (const kind of ['secret', 'config'] as const)
-    for (const { id, name } of stacks.flatMap((stack) => stack[`${kind}s`])) {
-      await cluster[`${kind}s`].remove(id, flow.call).catch((error: unknown) => failed(name, error))
+    for (const { id, name, labels } of stacks.flatMap((stack) => stack[`${kind}s`])) {
+      await cluster[`${kind}s`].remove(id, writeOf(labels)).catch((error: unknown) => failed(name, error))
       record(kind, name)
     }
-  for (const { id, name } of stacks.flatMap((stack) => stack.networks)) {
+  for (const { id, name, labels } of stacks.flatMap((stack) => stack.networks)) {
     try {
-      await cluster.networks.remove(id, flow.call)
+      await cluster.networks.remove(id, writeOf(labels))
       record('network', name)
     } catch (error) {
       // A service of another stack uses it, or another removal was faster.
@@ -59,17 +67,16 @@ export async function removeStacks(
 }
 
 /** A stack whose objects were removed one by one still has its history. */
-async function remainsOf(
-  { cluster, call }: Workflow,
-  name: string,
-): Promise<Pick<StackDetails, 'name' | 'services' | 'secrets' | 'configs' | 'networks'>> {
-  try {
-    return await getStack(cluster, name, call)
-  } catch (error) {
+async function refuseUnknownStack({ cluster, call }: Workflow, name: string): Promise<void> {
+  await getStack(cluster, name, call).catch(async (error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
     await cluster.releases.history(name, call).catch(() => Promise.reject(error))
-    return { name, services: [], secrets: [], configs: [], networks: [] }
-  }
+  })
+}
+
+function noneIfGone(error: unknown): [] {
+  if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return []
+  throw error
 }
 
 /**
@@ -80,7 +87,7 @@ async function remainsOf(
 export async function removeInOrder(
   flow: Workflow,
   services: readonly Service[],
-  { wait, claim }: { readonly wait: boolean; readonly claim?: (name: string) => Promise<Call> },
+  { wait, claim }: { readonly wait: boolean; readonly claim: (service: Service) => Promise<Call> },
   onRemoved: (name: string) => void,
 ): Promise<readonly GoalOutcome[]> {
   const ended: GoalOutcome[] = []
@@ -90,9 +97,9 @@ export async function removeInOrder(
     // Two concurrent writes can close a cycle, which has no order.
     const wave = free.length > 0 ? free : left
     left = left.filter((service) => !wave.includes(service))
-    for (const { id, name } of wave) {
-      await flow.cluster.services.remove(id, claim ? await claim(name) : flow.call)
-      onRemoved(name)
+    for (const service of wave) {
+      await flow.cluster.services.remove(service.id, await claim(service))
+      onRemoved(service.name)
     }
     if (!wait && left.length === 0) break
     try {

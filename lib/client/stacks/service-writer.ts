@@ -212,7 +212,7 @@ export class ServiceWriter {
 
   async #remove(services: readonly Service[], o: { readonly wait: boolean }): Promise<readonly GoalOutcome[]> {
     const left = services.filter(({ name }) => this.#current.has(name))
-    const claim = (name: string) => this.#claim(name)
+    const claim = ({ name }: Service) => this.#claim(name)
     return await removeInOrder(this.#flow, left, { ...o, claim }, (name) => this.#record.add('service', 'remove', name))
   }
 

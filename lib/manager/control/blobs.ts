@@ -21,7 +21,7 @@ import { isDurable, liveHolders, reportBlobs, shelvesOf, takersOf } from '../blo
 import { locate, ofNode } from '../blobs/world.js'
 import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
-import type { Writer } from './writer.js'
+import { unfenced, type Writer } from './writer.js'
 
 /** How long `blobs.await` waits. This is well below the deadline of its call. */
 const awaitMs = 2_000
@@ -57,7 +57,7 @@ export function blobHandlers(world: ControlWorld, { submit }: Writer): Handlers<
       // Known blobs come first. Otherwise they could give way to the new blobs of their own image.
       const inOrder = blobs.toSorted((a, b) => Number(!found(a.digest)) - Number(!found(b.digest)))
       const ops = inOrder.filter((each) => !isFresh(each)).map((each) => opOf(each, receivers.get(each.digest)))
-      if (ops.length > 0) await submit(ops, context)
+      if (ops.length > 0) await submit(ops, missing.length > 0 ? context : unfenced(context))
       for (const blob of blobs.flatMap(({ digest }) => found(digest) ?? [])) world.blobKeeper().forgive(blob)
       return blobs.map(({ digest }) => digest).filter((digest) => !isStored(found(digest)))
     },

@@ -4,7 +4,7 @@ import type { AnyVerb, Params, Result, StreamVerb } from '../../contract/control
 import type { Principal } from '../../contract/principal.js'
 import type { AuditFacts } from '../../model/audit.js'
 import type { Sight } from '../../model/namespace.js'
-import type { DeployFence } from '../../model/release.js'
+import type { DeployFence, StackWrite } from '../../model/release.js'
 
 /** What a handler knows about its call. `within(view, context)` has the objects that the call may see. */
 export interface CallContext extends Sight {
@@ -17,8 +17,8 @@ export interface CallContext extends Sight {
   readonly requestId: string
   readonly deadlineMs: number
   readonly signal?: AbortSignal
-  /** The call is a write of this deploy. */
-  readonly deploy?: DeployFence | undefined
+  /** The call is a write of this deploy or removal. */
+  readonly deploy?: DeployFence | StackWrite | undefined
 }
 
 export interface StreamContext extends Sight {

@@ -10,9 +10,11 @@ import { claimsOf, contest, yielding } from '../../model/handover.js'
 import { levelOf } from '../../model/level.js'
 import { defaultNamespace, inNamespace, namespaceOf, type Sight } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
+import { isOneOff } from '../../model/one-off.js'
 import { scaledMode } from '../../model/resolve-mode.js'
 import { hasEnded } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
+import { stackLabel } from '../../model/stack-label.js'
 import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget, type TrafficOf, wakeOps } from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
 import { findService, transact } from '../../store/index.js'
@@ -28,7 +30,7 @@ import { idFrom } from './object-id.js'
 import { type LiveFacts, presentService } from './present.js'
 import { withRequests } from './present-rollout.js'
 import { restorationOps } from './releases.js'
-import { submissionOf, type Writer } from './writer.js'
+import { stackOps, submissionOf, type Writer } from './writer.js'
 
 export interface ServiceHandlersWorld extends Writer {
   readonly store: Store
@@ -119,10 +121,9 @@ export function serviceHandlers({
         const service = find(ref, context)
         // A pre-deploy job goes in the same command, so that the service's secrets and networks are free at once.
         const job = preDeployJobOf(view(), service)
-        return submit(
-          (job ? [service, job] : [service]).map(({ id }) => removalOf(view(), id)),
-          context,
-        )
+        const removals = (job ? [service, job] : [service]).map(({ id }) => removalOf(view(), id))
+        const stack = context.deploy || isOneOff(service.spec) ? undefined : service.spec.labels?.[stackLabel]
+        return submit([...removals, ...stackOps(view(), 'stack.shrunk', stack, context)], context)
       }),
     'services.endpoints': async ({ ref }, context) => {
       const seen = within(view(), context)

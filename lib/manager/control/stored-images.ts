@@ -17,7 +17,7 @@ import { liveHolders } from '../blobs/placement.js'
 import { locate } from '../blobs/world.js'
 import type { Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
-import type { Writer } from './writer.js'
+import { unfenced, type Writer } from './writer.js'
 
 export function storedImageHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof storedImageVerbs> {
   const { store, engines } = world
@@ -34,7 +34,11 @@ export function storedImageHandlers(world: ControlWorld, { submit, once }: Write
       if (config.sizeBytes > imageConfigBytesMax) throw invalid('image', 'its configuration is too large', digest)
       const place = async () => locate(store.view(), config, world.node, world.openSecret)
       const facts = readImageConfig(await buffer(fetchBlob(world, place, signal)))
-      await submit([{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...facts, isBuilt }], context)
+      const isMoved = store.view().imageTag(name, namespace)?.digest !== digest
+      await submit(
+        [{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...facts, isBuilt }],
+        isMoved ? context : unfenced(context),
+      )
       return shown(store.view(), { name, digest, isBuilt, updatedAtMs: world.clock.wallMs(), ...inNamespace(namespace) })
     },
     'images.list': async (_params, { namespace, seesAll }) => {

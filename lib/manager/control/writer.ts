@@ -1,6 +1,8 @@
 /** The handlers' write access to the store. */
 
+import { levelOf } from '../../model/level.js'
 import { inNamespace } from '../../model/namespace.js'
+import { fencesLevel } from '../../model/release.js'
 import type { Op } from '../../store/command.js'
 import { refusalOf } from '../../store/index.js'
 import type { Store } from '../../store/store.js'
@@ -36,8 +38,29 @@ export function callerName(view: View, { principal: { name = '' } }: CallContext
   return view.node(name)?.name ?? name
 }
 
+/** A label may hold any text, but no deploy has a stack with a longer name. */
+const stackCharsMax = 256
+
+/** Informs the stack's fence of a write that has no place in line. Nothing below level 6. */
+export function stackOps(
+  view: View,
+  op: Extract<Op['op'], `stack.${string}`>,
+  stack: string | undefined,
+  context: CallContext,
+): readonly Op[] {
+  if (stack === undefined || stack.length > stackCharsMax || levelOf(view.cluster) < fencesLevel) return []
+  return [{ op, stack, ...inNamespace(context.namespace), by: callerName(view, context) }]
+}
+
+/** For a write that only repeats what the cluster has. An overtaken deploy may still find the stack equal to its files. */
+export function unfenced({ deploy: _, ...context }: CallContext): CallContext {
+  return context
+}
+
 function fenced(view: View, ops: readonly Op[], context: CallContext): readonly Op[] {
   if (context.deploy === undefined) return ops
+  if (!('place' in context.deploy))
+    return [...stackOps(view, `stack.${context.deploy.kind}`, context.deploy.stack, context), ...ops]
   const { stack, place, release, handover } = context.deploy
   const of = { stack, ...inNamespace(context.namespace), ...(release !== undefined && { release }) }
   return [{ op: 'deploy.write', ...of, ...(handover && { handover }), place, by: callerName(view, context) }, ...ops]

@@ -13,6 +13,8 @@ import type { CallOptions, Link } from './link.js'
 import type { Peer } from './peer.js'
 import type { PeerLinks } from './peer-links.js'
 
+type SentEnvelope = ControlEnvelope & { readonly 'deploy?'?: ControlEnvelope['deploy'] }
+
 export function callerOver(own: PeerLinks, random: Random, stopping: AbortSignal): ControlCaller {
   const known = new WeakMap<Link<Peer>, RealLink>()
   const links = (): readonly RealLink[] =>
@@ -42,7 +44,11 @@ function adapt(node: string, link: Link<Peer>): RealLink {
     get isUp() {
       return link.isUp
     },
-    call: (method: string, { params, requestId, deadlineMs, namespace, deploy }: ControlEnvelope, o: CallOptions) =>
+    call: (
+      method: string,
+      { params, requestId, deadlineMs, namespace, 'deploy?': ignorable, deploy = ignorable }: SentEnvelope,
+      o: CallOptions,
+    ) =>
       link.call(
         ({ manager }) =>
           manager.control.call(verbOf(method) as Verb, params as never, { requestId, deadlineMs, namespace, deploy }),

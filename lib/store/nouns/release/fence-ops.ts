@@ -9,12 +9,14 @@ import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { checkNamespace } from '../namespace/queries.js'
+import { servicesOfStack } from './capture.js'
 import { roomAfter } from './handover-room.js'
 import { type OfStack, prefixOf } from './rows.js'
 
 type Deploy = OfStack & { readonly place: number }
 
-const ofDeploy = { stack: string, namespace: optional(string), place: natural, by: string }
+const ofWrite = { stack: string, namespace: optional(string), by: string }
+const ofDeploy = { ...ofWrite, place: natural }
 /** A namespace keeps this many fences of stacks without a history. Each stops a deploy that was building when its stack was removed. */
 const bareFencesKept = 200
 
@@ -39,28 +41,47 @@ export const fenceOps = {
     const { place = 0, writer = 0, version = 0, room } = draft.tables.stackFence(op) ?? {}
     if (place < op.place) writeFence(draft, { ...op, writer, version }, room)
   }),
+  /** Precedes each write of `docker stack deploy`. */
+  'stack.docker': operation({ level: 6, fields: ofWrite }, (draft, op) => overtakeAll(draft, { ...op, kind: 'docker' })),
+  /** Precedes each write of `stack rm`. The new version makes a later deploy compare its files again. */
+  'stack.removal': operation({ level: 6, fields: ofWrite }, (draft, op) => {
+    const [fence, release] = [draft.tables.stackFence(op), draft.tables.releasesOf(op).at(-1)]
+    if (fence === undefined) return
+    if (fence.kind !== 'removal') throw overtaken('removal', 0, fence)
+    if (release !== undefined) throw overtaken('removal', 0, { ...release, place: 0, writer: 0, release: release.number })
+    writeFence(draft, { ...fence, version: draft.version })
+  }),
+  /** Follows the removal of one service. `docker stack rm` shows only in that the stack's last service goes. */
+  'stack.shrunk': operation({ level: 6, fields: ofWrite }, (draft, op) => {
+    if (servicesOfStack(draft.tables, op).length === 0) overtakeAll(draft, { ...op, kind: 'removal' })
+  }),
 }
 
-/** A removal of the stack, and a deploy by a client of 0.5.0, have no place. They overtake every deploy that has begun. */
-export function overtakeAll(draft: Draft, of: OfStack, by: string): void {
+/** A removal, and a deploy by Docker's client or one of 0.5.0, have no place. They overtake every deploy that has begun. */
+export function overtakeAll(draft: Draft, write: OfStack & Pick<StackFence, 'by' | 'kind'>): void {
   const { tables, version } = draft
-  if (levelOf(tables.cluster) >= fencesLevel) writeFence(draft, { ...of, by, place: version, writer: version, version })
+  if (levelOf(tables.cluster) < fencesLevel) return
+  // The new deploy may start the service that an overtaken rename has stopped.
+  const room = write.kind === 'removal' ? undefined : tables.stackFence(write)?.room
+  writeFence(draft, { ...write, place: version, writer: version, version }, room)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT with `overtakenBy` */
 export function refuseOvertaken(view: View, deploy: Deploy): void {
   refuseUnknownPlace(view, deploy)
   const fence = view.stackFence(deploy)
-  if (fence === undefined || fence.place <= deploy.place) return
-  const [{ stack, place, writer, version, release }, by] = [fence, fence.by || 'another caller']
-  const written = release === 0 ? 'was removed' : `was deployed again, as release ${release}`
-  const what = writer === place ? written : 'was deployed again, without changes'
-  const words = `this deploy was overtaken by ${by}, and writes no more: stack ${stack} ${what}; see skein stack history ${stack}`
-  throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
-    expected: deploy.place,
-    current: { id: stack, version },
-    overtakenBy: by,
-  })
+  if (fence !== undefined && fence.place > deploy.place) throw overtaken('deploy', deploy.place, fence)
+}
+
+function overtaken(loser: 'deploy' | 'removal', expected: number, fence: StackFence): SkeinError {
+  const [{ stack, place, writer, version, release, kind = 'skein' }, by] = [fence, fence.by || 'another caller']
+  const what = {
+    removal: 'was removed',
+    docker: "was deployed again, through Docker's socket",
+    skein: `was deployed again, ${writer === place ? `as release ${release}` : 'without changes'}; see skein stack history ${stack}`,
+  }[kind]
+  const words = `this ${loser} was overtaken by ${by}, and writes no more: stack ${stack} ${what}`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id: stack, version }, overtakenBy: by })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy, earlier or later, has written after the version `since` */
@@ -101,11 +122,12 @@ function refuseUnknownPlace({ version }: View, { stack, place }: Deploy): void {
 
 function writeFence(
   draft: Draft,
-  { stack, namespace, place, by, writer, version }: Omit<StackFence, 'release'>,
+  { stack, namespace, place, by, writer, version, kind }: Omit<StackFence, 'release'>,
   room?: HandoverRoom,
 ): void {
   const [{ tables }, of] = [draft, { stack, ...inNamespace(namespace) }]
-  const record = { ...of, place, by, writer, version, release: tables.releasesOf(of).at(-1)?.number ?? 0, ...(room && { room }) }
+  const release = tables.releasesOf(of).at(-1)?.number ?? 0
+  const record = { ...of, place, by, writer, version, release, ...(kind && { kind }), ...(room && { room }) }
   if (tables.stackFence(record) === undefined) {
     const bare = [...tables.stackFencesIn(namespace)].filter((each) => tables.releasesOf(each).length === 0)
     forgetFences(draft, bare.sort((a, b) => b.place - a.place).slice(bareFencesKept))

@@ -75,7 +75,7 @@ export const releaseOps = {
       const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
       const { used, more } = writeMakingRoom(draft, head, was, all.filter(isKept), comingBytes)
       refuseOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${given.stack}`, used, more })
-      if (place === undefined) overtakeAll(draft, head, given.by)
+      if (place === undefined) overtakeAll(draft, head)
     },
     needOfPlace,
   ),
@@ -112,7 +112,7 @@ export const releaseOps = {
     { level: 5, fields: { ...ofStack, by: optional(string) } },
     (draft, { by = '', ...of }) => {
       writeReleases(draft, draft.tables.releasesOf(of), [])
-      if (of.namespace === undefined || draft.tables.namespace(of.namespace)) overtakeAll(draft, of, by)
+      if (of.namespace === undefined || draft.tables.namespace(of.namespace)) overtakeAll(draft, { ...of, by, kind: 'removal' })
     },
     ({ by }) => (by === undefined ? undefined : { what: 'release.forget', level: fencesLevel }),
   ),
