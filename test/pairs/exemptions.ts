@@ -67,7 +67,6 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
   'They remove by name what the promises are about.': [
     'services.remove',
     'namespaces.remove',
-    'namespaces.purge',
     'releases.forget',
     'volumes.remove',
     'volumes.discard',

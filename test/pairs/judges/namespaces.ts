@@ -1,5 +1,7 @@
 /** One namespace's ordinary work does not stop another's. The other judges watch the service while a team works beside it. */
 import { SkeinError } from '../../../lib/base/errors.js'
+import { isRunning } from '../../drill/simulated/engine.js'
+import type { Program } from '../../drill/simulated/programs.js'
 import { names } from '../world/shapes.js'
 import type { World } from '../world/world.js'
 
@@ -8,15 +10,22 @@ const stepMs = 10_000
 
 /**
  * Runs one step of a team's work, which must neither fail nor wait. Resolves with whether it succeeded.
- * @param version What the team's service must run afterwards.
+ * @param version What the team's service must run afterwards. Undefined after a purge.
  */
-export async function judgeTeamWork(world: World, team: string, version: string, work: () => Promise<unknown>): Promise<boolean> {
+export async function judgeTeamWork(
+  world: World,
+  team: string,
+  version: string | undefined,
+  work: () => Promise<unknown>,
+): Promise<boolean> {
   const finds = (words: string): void =>
-    world.judge.finds({ promise: 'namespaces', text: `a deploy in another namespace ${words}` })
+    world.judge.finds({ promise: 'namespaces', text: `a ${version ? 'deploy in' : 'purge of'} another namespace ${words}` })
   const cancel = world.time.clock.after(stepMs, () => finds(`takes over ${stepMs / 1_000} s`))
   try {
     await work()
-    if (!world.healed.some(({ program }) => program.name === `${team}/${names.service}` && program.version === version))
+    const isOwn = ({ program }: { readonly program: Program }): boolean => program.name === `${team}/${names.service}`
+    if (version === undefined && world.containers().filter(isRunning).some(isOwn)) finds('leaves a task running')
+    if (version !== undefined && !world.healed.some((each) => isOwn(each) && each.program.version === version))
       finds('runs nothing')
     return true
   } catch (error) {

@@ -1,5 +1,8 @@
 /** The service as the only member of a stack. */
 import { deferred } from '../../../lib/base/deferred.js'
+import { messageOf } from '../../../lib/base/errors.js'
+import { clusterOver } from '../../../lib/client/cluster.js'
+import type { ControlCaller } from '../../../lib/contract/control.js'
 import type { Service } from '../../../lib/contract/service-state.js'
 import type { DeployResult, StackEvent } from '../../../lib/contract/stacks.js'
 import type { LongCall } from '../../../lib/contract/waiting.js'
@@ -20,6 +23,37 @@ export const stacks = {
         world.cluster.stacks.deploy({ loaded: stackOf(withVersion(spec, world.setting, version)) }, call),
       )
       await follow(world, given, meanwhile)
+    },
+  },
+  'stack-race': {
+    verbs: ['releases.enter'],
+    needs: ['stack'],
+    async play(world, meanwhile) {
+      const { operator, cluster, setting, judge } = world
+      const [older, newer] = [operator.newVersion('good'), operator.newVersion('good')]
+      const filesOf = ({ spec }: Service, version: string) => ({ loaded: stackOf(withVersion(spec, setting, version)) })
+      const [begun, built, { caller }] = [deferred(), deferred<boolean>(), world.terminal]
+      // A delay after the deploy has taken its place stands in for a slow build.
+      const call: ControlCaller['call'] = async (verb, params, head) => {
+        const answer = await caller.call(verb, params, head)
+        begun.resolve()
+        if (!(await built.promise)) throw new Error('is given up, because the later deploy was refused')
+        return answer
+      }
+      world.tell(`$ stack deploy ${older}, which is slow`)
+      const slow = clusterOver({ ...caller, call }, world.time.clock)
+        .stacks.deploy(filesOf(await operator.read(), older))
+        .catch(messageOf)
+      await Promise.race([begun.promise, slow])
+      const given = await release(world, `stack deploy ${newer}`, (before, call) =>
+        cluster.stacks.deploy(filesOf(before, newer), call),
+      )
+      await follow(world, given, async () => {
+        built.resolve(given.isAccepted)
+        const [end] = await Promise.all([slow, meanwhile()])
+        if (typeof end === 'string') world.tell(`  stack deploy ${older}: ${end}`)
+        else judge.evidence.succeeded(`stack deploy ${older}`, 'a later deploy has overtaken it')
+      })
     },
   },
   'stack-rollback': {

@@ -1,9 +1,11 @@
 /** States of the app, and work beside the service. */
 import { clusterOver } from '../../../lib/client/cluster.js'
 import { callerIn } from '../../../lib/client/namespaces.js'
+import type { Services } from '../../../lib/contract/services.js'
 import { judgeTeamWork } from '../judges/namespaces.js'
 import { names, sideSpec } from '../world/shapes.js'
-import type { Operation } from './operation.js'
+import type { World } from '../world/world.js'
+import type { Meanwhile, Operation } from './operation.js'
 
 /** The time in which a ready check's result reaches the leader and the proxies. */
 const noticeMs = 800
@@ -67,16 +69,35 @@ export const surroundings = {
   },
   neighbour: {
     verbs: ['namespaces.create', 'services.create'],
-    async play(world, meanwhile) {
-      const team = `team${world.serial()}`
-      const { services } = clusterOver(callerIn(team, world.terminal.caller), world.time.clock)
-      world.tell(`$ ${team} deploys a service of the same name`)
-      const isCreated = await judgeTeamWork(world, team, 'first', async () => {
-        await world.cluster.namespaces.create({ name: team })
-        await services.create(sideSpec(names.service, 'first'), { wait: true })
-      })
-      const update = () => services.update(names.service, () => sideSpec(names.service, 'second'), { wait: true })
-      await Promise.all([isCreated ? judgeTeamWork(world, team, 'second', update) : Promise.resolve(), meanwhile()])
-    },
+    play: (world, meanwhile) =>
+      besideTeam(world, meanwhile, (team, services) =>
+        judgeTeamWork(world, team, 'second', () =>
+          services.update(names.service, () => sideSpec(names.service, 'second'), { wait: true }),
+        ),
+      ),
+  },
+  purge: {
+    verbs: ['namespaces.purge'],
+    play: (world, meanwhile) =>
+      besideTeam(world, meanwhile, (team) => {
+        world.tell(`$ namespace rm ${team} --purge`)
+        return judgeTeamWork(world, team, undefined, () => world.cluster.namespaces.remove(team, { purge: true }))
+      }),
   },
 } satisfies Record<string, Operation>
+
+/** Gives a new team a service, and plays the team's next step together with `meanwhile`. */
+async function besideTeam(
+  world: World,
+  meanwhile: Meanwhile,
+  step: (team: string, services: Services) => Promise<unknown>,
+): Promise<void> {
+  const team = `team${world.serial()}`
+  const { services } = clusterOver(callerIn(team, world.terminal.caller), world.time.clock)
+  world.tell(`$ ${team} deploys a service of the same name`)
+  const isCreated = await judgeTeamWork(world, team, 'first', async () => {
+    await world.cluster.namespaces.create({ name: team })
+    await services.create(sideSpec(names.service, 'first'), { wait: true })
+  })
+  await Promise.all([isCreated ? step(team, services) : Promise.resolve(), meanwhile()])
+}
