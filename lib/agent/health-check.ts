@@ -2,7 +2,7 @@
 import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
 import type { Unit, UnitEnd } from '../drivers/driver.js'
-import { type HealthCheck, healthTimes, readyDefaults } from '../model/health.js'
+import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../model/health.js'
 import { type ProbeTarget, probe } from './health-probe.js'
 import { type Health, healthAfter, probeDelayMs, type Readiness, readinessAfter, readyDelayMs } from './health-rules.js'
 import type { ProbeTroubles } from './probe-troubles.js'
@@ -15,6 +15,8 @@ export interface HealthWatch extends ProbeTarget {
   readonly probeTroubles?: ProbeTroubles | undefined
   /** Called after each probe, with the reason if it failed. */
   readonly onProbe: (fault: string | undefined) => void
+  /** Called once, when unreached probes have held up the start for as long as the check allows a start to take. */
+  readonly onHeldUp?: (why: string) => void
 }
 
 export type HealthResult =
@@ -43,12 +45,16 @@ async function probeUntilDecided(watch: HealthWatch, from: 'starting' | 'healthy
   let was: Health = { state: from }
   // The time of probes without a result does not count against a slow start.
   let lostMs = 0
+  let onHeldUp = from === 'starting' ? watch.onHeldUp : undefined
   for (;;) {
     const roundAtMs = clock.now()
     await pauseOrThrow(clock, probeDelayMs(was, clock.now() - beganMs, times), signal)
     const fault = await probeTask(watch, times.timeoutMs, signal)
-    if (fault === inconclusive) {
+    if (typeof fault === 'object') {
       lostMs += clock.now() - roundAtMs
+      if (lostMs < startAllowanceMs(times)) continue
+      onHeldUp?.(fault.why)
+      onHeldUp = undefined
       continue
     }
     const health = healthAfter(was, fault, clock.now() - beganMs - lostMs, times)
@@ -71,7 +77,8 @@ export async function watchReadiness(watch: HealthWatch, why: string | undefined
   try {
     for (let was: Readiness = { why, failures: 0 }; ; ) {
       const fault = await probeTask(ready, timeoutMs, signal)
-      const next = fault === inconclusive ? was : readinessAfter(was, fault, retries)
+      const next: Readiness =
+        typeof fault === 'object' ? { ...was, ...(was.why === '' && fault) } : readinessAfter(was, fault, retries)
       if (next.why !== was.why && !signal.aborted) onProbe(next.why)
       was = next
       await pauseOrThrow(clock, readyDelayMs(was, clock.now() - beganMs, intervalMs), signal)
@@ -81,20 +88,18 @@ export async function watchReadiness(watch: HealthWatch, why: string | undefined
   }
 }
 
-const inconclusive = Symbol('inconclusive')
+interface Inconclusive {
+  readonly why: string
+}
 
-async function probeTask(
-  watch: HealthWatch,
-  timeoutMs: number,
-  signal: AbortSignal,
-): Promise<string | undefined | typeof inconclusive> {
+async function probeTask(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined | Inconclusive> {
   const probedAtMs = watch.clock.now()
   let obstacle: string | undefined
   const fault = await probeWithin({ ...watch, onDelay: (reason) => (obstacle = reason) }, timeoutMs, signal)
-  if (fault !== undefined && watch.unit.wasPausedWithin?.(watch.clock.now() - probedAtMs)) return inconclusive
+  if (fault !== undefined && watch.unit.wasPausedWithin?.(watch.clock.now() - probedAtMs)) return { why: 'it is paused' }
   const unreached = fault === undefined ? undefined : obstacle
   if (!signal.aborted) watch.probeTroubles?.set(watch, unreached)
-  return unreached === undefined ? fault : inconclusive
+  return unreached === undefined ? fault : { why: `its probes do not reach it: ${unreached}` }
 }
 
 async function probeWithin(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined> {

@@ -24,8 +24,8 @@ interface Address {
 /** This much of the end of a failed command's output goes into the task's message. */
 const outputBytesMax = 400
 
-/** The node lacks the files, processes, memory, ports or route for a probe. None of that tells anything about the task. */
-const nodeErrors = /^E(?:MFILE|NFILE|AGAIN|NOMEM|NOBUFS|ADDRNOTAVAIL|NETDOWN|NETUNREACH|HOSTUNREACH)$/
+/** The node lacks the files, processes or memory for a probe. None of that tells anything about the task. */
+const nodeErrors = /^E(?:MFILE|NFILE|AGAIN|NOMEM|NOBUFS)$/
 
 /** Resolves with the reason if the probe fails, after `onDelay` if it has not reached the task. Never rejects. */
 export async function probe(
@@ -38,10 +38,18 @@ export async function probe(
     const address = addressOf((http ?? tcp)?.port, target)
     return await (http === undefined ? probeTcp(address, signal) : probeHttp(address, http.path, signal))
   } catch (error) {
-    const { code = '' } = ((error as Error | undefined)?.cause ?? error ?? {}) as NodeJS.ErrnoException
-    if (isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') || nodeErrors.test(code)) target.onDelay?.(messageOf(error))
+    if (isNodeTrouble(error)) target.onDelay?.(messageOf(error))
     return messageOf(error)
   }
+}
+
+/**
+ * Node adds `- Local` to the error of a connection that never left this host, for lack of a route or a port. Without that mark,
+ * EHOSTUNREACH means that nobody has the task's address. No request reaches such a task either, so it must be replaced.
+ */
+function isNodeTrouble(error: unknown): boolean {
+  const { code = '', message = '' } = ((error as Error | undefined)?.cause ?? error ?? {}) as NodeJS.ErrnoException
+  return isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') || nodeErrors.test(code) || /^connect (?!ECONN).* - Local /.test(message)
 }
 
 async function probeCommand(

@@ -22,13 +22,13 @@ import {
   startingMessage,
   unreadyWords,
 } from '../model/health.js'
-import { type DesiredState, engineLostMessage, isTerminal, neverStartedMessage } from '../model/task.js'
+import { type DesiredState, isTerminal, neverStartedMessage } from '../model/task.js'
 import type { GenericPool } from './generic-pool.js'
 import { type HealthResult, watchHealth, watchReadiness } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'
 import type { LogCollector } from './kept-logs/collector.js'
 import type { ProbeTroubles } from './probe-troubles.js'
-import { isStopWanted, laterDesired, next, type Observation, observe, type StepResult } from './task-states.js'
+import { endsFromOutside, isStopWanted, laterDesired, next, type Observation, observe, type StepResult } from './task-states.js'
 import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
 import { filledSpec } from './templates.js'
 import { pauseOrThrow } from './waits.js'
@@ -376,11 +376,9 @@ export class TaskRunner {
     const { node, clock, probeTroubles } = this.#options
     const check = this.#check
     if (check === undefined) return undefined
-    const result = await watchHealth(
-      { unit, spec: assignedOf(this.task, node).spec, check, clock, probeTroubles, onProbe: (fault) => this.#probed(fault) },
-      from,
-      signal,
-    )
+    const watch = { unit, spec: assignedOf(this.task, node).spec, check, clock, probeTroubles }
+    const onHeldUp = (why: string): void => this.#reword(`${unreadyWords}${why}`)
+    const result = await watchHealth({ ...watch, onHeldUp, onProbe: (fault) => this.#probed(fault) }, from, signal)
     if (result.state === 'unhealthy') this.#failedHealth = result.why
     return result
   }
@@ -494,7 +492,7 @@ export class TaskRunner {
     // Do not report a stuck self-fencing task as ended: the leader would replace it, and it would run twice.
     if (stuck !== undefined && this.#options.task.spec.selfFenceAfterMs !== undefined) return this.#leaveUnit()
     // Probes fail while an engine shuts its containers down.
-    if (this.#failedHealth !== undefined && stopped.type === 'gone' && stopped.end.why === engineLostMessage)
+    if (this.#failedHealth !== undefined && stopped.type === 'gone' && endsFromOutside(stopped.end.why))
       return this.#learned({ type: 'ended', ...stopped.end })
     if (this.#failedHealth !== undefined) return this.#learned({ type: 'unhealthy', why: this.#failedHealth })
     const localReason = isStopWanted(this.#task.desired) ? undefined : (this.#fenced ?? this.#halted)

@@ -1,5 +1,13 @@
 import { assert, unreachable } from '../base/assert.js'
-import { canAdvance, type DesiredState, engineLostMessage, isTerminal, rank, type TaskState } from '../model/task.js'
+import {
+  canAdvance,
+  type DesiredState,
+  engineLostMessage,
+  evictedWords,
+  isTerminal,
+  rank,
+  type TaskState,
+} from '../model/task.js'
 
 /**
  * The states of one task. `next` maps the observed and desired states to an action. `observe` maps the action's outcome to
@@ -87,7 +95,14 @@ export function laterDesired(a: DesiredState, b: DesiredState): DesiredState {
 
 const desiredOrder: readonly DesiredState[] = ['ready', 'running', 'shutdown', 'remove']
 
+/** True if the reason of a unit's end also explains the probes that failed just before. */
+export function endsFromOutside(why = ''): boolean {
+  return why === engineLostMessage || why.startsWith(evictedWords)
+}
+
 function observation(observed: TaskState, outcome: StepResult): Observation {
+  if ((outcome.type === 'ended' || outcome.type === 'refused') && outcome.why?.startsWith(evictedWords))
+    return observation(observed, { ...outcome, type: 'stopped' })
   switch (outcome.type) {
     case 'prepared':
       return { state: 'ready', message: 'prepared' }

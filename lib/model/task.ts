@@ -97,6 +97,9 @@ export const displacedMessage = 'assigned node no longer meets constraints'
 /** The message of a task that ended because of its engine. The restart policy does not count this as a failure. */
 export const engineLostMessage = 'its Docker engine stopped or restarted'
 
+/** The prefix of the reason of a task that another system has taken off its host. The task is `shutdown`, and has not failed. */
+export const evictedWords = 'evicted: '
+
 /** True if the task ended because its node was lost or no longer suits it. */
 export function wasDisplaced({ observed, message }: Pick<Task, 'observed' | 'message'>): boolean {
   return observed === 'orphaned' || (observed === 'rejected' && message === displacedMessage)

@@ -1,9 +1,11 @@
 /** What the agent makes of a driver's commands, and what the driver learns of `minRunning`. */
 import { once } from 'node:events'
 import t from 'tap'
-import type { ExecOptions } from '../../lib/drivers/driver.js'
+import { deferred } from '../../lib/base/deferred.js'
+import type { ExecOptions, UnitEnd } from '../../lib/drivers/driver.js'
 import { blamed } from '../../lib/drivers/probe-failure.js'
 import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
+import { evictedWords } from '../../lib/model/task.js'
 import { eventually, pass, startCluster, startPeer, type Teardown } from './support.js'
 
 type Exec = (options: ExecOptions) => Promise<number>
@@ -12,23 +14,30 @@ const failure =
   (words: string): Exec =>
   (options) =>
     Promise.reject(blamed(new Error(words), 'pod', options))
+const noRoute = 'connect EHOSTUNREACH 10.0.0.2:80 - Local (0.0.0.0:0)'
+const noHost: Exec = () => Promise.reject(Object.assign(new Error('connect EHOSTUNREACH 10.0.0.2:80'), { code: 'EHOSTUNREACH' }))
 const check = { command: ['true'], intervalMs: 500, timeoutMs: 500, retries: 1 }
 const task = { driver: 'far', command: ['web'] }
 
 async function setUp(t: Teardown, size = { managers: 1 }) {
   const { client, managers } = await startCluster(t, size)
   const inline = inlineDriver({ functions: { web: async ({ signal }) => void (await once(signal, 'abort')) } })
-  const far = { exec: (async () => 0) as Exec, budgets: [] as number[], isServing: false }
+  const far = { exec: (async () => 0) as Exec, budgets: [] as number[], isServing: false, evict() {} }
   const driver: RuntimeDriver = {
     ...inline,
     name: 'far',
     abilities: ['exec'],
     setBudgets: (budgets) => (far.budgets = [...budgets.values()]),
-    prepare: async (task, signal) =>
-      Object.assign(await inline.prepare(task, signal), {
+    prepare: async (task, signal) => {
+      const unit = await inline.prepare(task, signal)
+      const [wait, evicted] = [unit.wait.bind(unit), deferred<UnitEnd>()]
+      far.evict = () => evicted.resolve({ code: 137, why: `${evictedWords}a drain` })
+      return Object.assign(unit, {
+        wait: () => Promise.race([wait(), evicted.promise]),
         exec: (_: unknown, options: ExecOptions) => far.exec(options),
         setServing: (isServing: boolean) => (far.isServing = isServing),
-      }),
+      })
+    },
   }
   const worker = await startPeer(t, { name: 'w', join: await client.invite('worker'), drivers: [driver] })
   return { client, managers, worker, far }
@@ -41,6 +50,7 @@ t.test("a probe that does not reach its task has no result, and shows as the nod
   const outages: Record<string, Exec> = {
     'error dialing backend': failure('error dialing backend'),
     'cannot spawn': () => Promise.reject(new Error('cannot spawn', { cause: { code: 'EMFILE' } })),
+    [noRoute]: () => Promise.reject(new Error(noRoute)),
     'the engine hangs': (options) => options.onDelay?.('the engine hangs') ?? hang(options),
   }
   for (const [words, exec] of Object.entries(outages)) {
@@ -53,12 +63,47 @@ t.test("a probe that does not reach its task has no result, and shows as the nod
     await eventually('the trouble ends', async () => !(await why()).includes('probes'))
   }
   t.equal((await client.tasks.list({ service: 'web' })).items.length, 1)
-  for (const [words, exec] of Object.entries({ 'no answer': hang, OCI: failure('OCI runtime exec failed') })) {
+  for (const [words, exec] of Object.entries({
+    'no answer': hang,
+    EHOSTUNREACH: noHost,
+    OCI: failure('OCI runtime exec failed'),
+  })) {
     far.exec = exec
     await eventually('a fault of the task still fails it', async () =>
       (await client.tasks.list({ service: 'web' })).items.some((each) => each.observed === 'failed' && each.why.includes(words)),
     )
   }
+})
+
+t.test('a first start that no probe reaches says so, and goes on when they do', async (t) => {
+  const { client, far } = await setUp(t)
+  for (const name of ['health', 'ready']) {
+    far.exec = failure('forbidden')
+    const created = client.services.create({ name, task: { ...task, [name]: check } }, { wait: true })
+    await t.rejects(created, /its probes do not reach it: forbidden/)
+    far.exec = async () => 0
+    await eventually('it runs', async () => (await client.services.get(name)).running === 1)
+    t.equal((await client.tasks.list({ service: name })).items.length, 1)
+  }
+})
+
+t.test('an eviction uses up no restart, and fails no rollout or job', async (t) => {
+  const { client, far } = await setUp(t)
+  const restart = { when: 'none', delayMs: 100 } as const
+  const runs = (service: string, count: number) =>
+    eventually(`task ${count} runs`, async () =>
+      (await client.tasks.list({ service })).items.some(({ id, observed }) => id.endsWith(`.${count}`) && observed === 'running'),
+    )
+  await client.services.create({ name: 'web', task, restart }, { wait: true })
+  const updated = client.services.update('web', (spec) => ({ ...spec, task: { ...task, env: { A: '1' } } }), { wait: true })
+  await runs('web', 2)
+  far.evict()
+  await updated
+  t.hasStrict(await client.services.get('web'), { running: 1, update: { state: 'completed' } })
+  await client.services.create({ name: 'job', mode: { job: {} }, task, restart })
+  await runs('job', 1)
+  far.evict()
+  await runs('job', 2)
 })
 
 t.test('a driver learns each change of minRunning, and which tasks count', async (t) => {

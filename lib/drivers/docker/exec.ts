@@ -10,6 +10,10 @@ import { frames } from './output.js'
 
 /** The engine may record the exit code a moment after the output ends. */
 const exitPollMs = 50
+/** Most probes end before the first look at their start. A probe that times out before that look has no result. */
+const startPollMs = 100
+/** The engine writes its own failure to start a command to that command's output, and gives it the exit code 126. */
+const containerdTrouble = /^(?!OCI runtime).*(?:containerd|ttrpc|transport|connection error|: unavailable).*/
 
 /** An abort closes the command's input and output. Only a probe is killed too. */
 export async function execIn(
@@ -33,7 +37,7 @@ export async function execIn(
   options.onDelay?.('the Docker engine does not answer in time')
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
   try {
-    return await attend(engine, Id, options)
+    return await (isProbe ? attendProbe : attend)(engine, Id, options)
   } catch (error) {
     // If this fails, the container or its engine has ended, and the probe with it.
     for (const setting of marks) await endProbe(engine, container, Id, setting).catch(() => undefined)
@@ -45,9 +49,38 @@ function screenOf(terminal: TerminalSize | undefined) {
   return { Tty: terminal !== undefined, ConsoleSize: terminal && [terminal.rows, terminal.columns] }
 }
 
-async function attend(engine: Engine, Id: string, { signal, onOutput, onDelay, input, terminal }: ExecOptions): Promise<number> {
+/** The engine accepts a start before it asks containerd. So only output, an exit or a process id shows that the task was reached. */
+async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Promise<number> {
+  const over = new AbortController()
+  const signal = AbortSignal.any([options.signal, over.signal])
+  const hasProcess = async () => (await engine.read<Dockerode.ExecInspectInfo>(`/exec/${Id}/json`, { signal })).Pid !== 0
+  let firstOutput: string | undefined
+  const watchStart = async (): Promise<void> => {
+    let looks = 0
+    do await sleep(++looks * startPollMs, undefined, { signal })
+    while (!(await hasProcess()))
+    options.onDelay?.(undefined)
+  }
+  watchStart().catch(() => {}) // `attend` meets the same abort or outage
+  try {
+    const code = await attend(engine, Id, {
+      ...options,
+      onOutput(stream, data) {
+        firstOutput ??= Buffer.from(data.subarray(0, 255)).toString()
+        options.onDelay?.(undefined)
+        return options.onOutput?.(stream, data)
+      },
+    })
+    const trouble = code === 126 ? containerdTrouble.exec(firstOutput ?? '')?.[0] : undefined
+    options.onDelay?.(trouble === undefined || (await hasProcess()) ? undefined : trouble)
+    return code
+  } finally {
+    over.abort()
+  }
+}
+
+async function attend(engine: Engine, Id: string, { signal, onOutput, input, terminal }: ExecOptions): Promise<number> {
   const socket = await engine.hijack(`/exec/${Id}/start`, { body: screenOf(terminal), signal })
-  onDelay?.(undefined)
   socket.on('error', () => {}) // the loops below see the error
   ignoreWriteErrors(socket)
   addAbortSignal(signal, socket)

@@ -45,7 +45,7 @@ const hopeless = /^(ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImage
 /** @param container The task's container. An admission rule may have added others. */
 export function stateOf({ status = {} }: LivePod, container: string): PodState {
   const { waiting, running, terminated } = status.containerStatuses?.find(({ name }) => name === container)?.state ?? {}
-  const disruption = status.conditions?.find(({ type, status }) => type === 'DisruptionTarget' && status === 'True')
+  const disruption = disruptionOf(status)
   if (terminated?.reason === 'StartError') return { is: 'refused', why: wordsOf(terminated) }
   if (terminated !== undefined || status.phase === 'Failed') {
     const code = terminated?.exitCode ?? killedCode
@@ -60,6 +60,16 @@ export function stateOf({ status = {} }: LivePod, container: string): PodState {
     return { is: 'refused', why: wordsOf(waiting) }
   const cause = status.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False') ?? waiting
   return { is: 'waiting', why: cause?.message === undefined ? undefined : wordsOf(cause) }
+}
+
+/** Why Kubernetes deletes the pod for a drain, a preemption or a lost node. The kubelet's own evictions may be the task's fault. */
+export function evictionOf({ status = {} }: LivePod): string | undefined {
+  const disruption = disruptionOf(status)
+  return disruption && disruption.reason !== 'TerminationByKubelet' ? wordsOf(disruption) : undefined
+}
+
+function disruptionOf({ conditions }: NonNullable<LivePod['status']>): Reason | undefined {
+  return conditions?.find(({ type, status }) => type === 'DisruptionTarget' && status === 'True')
 }
 
 export function wordsOf({ reason, message }: Reason): string {

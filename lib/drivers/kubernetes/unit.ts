@@ -3,13 +3,13 @@
 import { whenAborted } from '../../base/abort.js'
 import { deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { neverStartedMessage } from '../../model/task.js'
+import { evictedWords, neverStartedMessage } from '../../model/task.js'
 import type { ExecOptions, LogOptions, Unit, UnitEnd, UnitLogLine, UnitUsage } from '../driver.js'
 import type { LogBook } from '../log-book.js'
 import { blamed } from '../probe-failure.js'
 import { type Api, isPassing } from './api.js'
 import { type Container, execIn } from './exec.js'
-import { killedCode, type LivePod, stateOf, wordsOf } from './live-pod.js'
+import { evictionOf, killedCode, type LivePod, stateOf, wordsOf } from './live-pod.js'
 import { copyLog } from './log-copy.js'
 
 export interface PodParts {
@@ -58,6 +58,7 @@ export class PodUnit implements Unit {
   #graceMs: number | undefined
   #isDeleting = false
   #isDeletedByOthers = false
+  #eviction: string | undefined
 
   constructor(parts: PodParts) {
     this.#parts = parts
@@ -92,6 +93,7 @@ export class PodUnit implements Unit {
   see(pod: LivePod): void {
     if (this.#exited.signal.aborted) return
     this.isCreated = true
+    if (this.#graceMs === undefined) this.#eviction = evictionOf(pod)
     const { deletionTimestamp, deletionGracePeriodSeconds = 0 } = pod.metadata
     if (deletionTimestamp !== undefined && !this.#isDeleting) {
       this.#isDeleting = true
@@ -199,7 +201,7 @@ export class PodUnit implements Unit {
     if (this.#creating !== undefined || this.isCreated)
       await this.#bounded(Promise.resolve(this.#creating).then(() => this.#parts.delete(1)))
     ended()
-    this.#ended.resolve(end)
+    this.#ended.resolve(this.#eviction ? { ...end, why: `${evictedWords}Kubernetes ended its pod: ${this.#eviction}` } : end)
   }
 
   async #bounded(work: Promise<unknown> | undefined): Promise<void> {

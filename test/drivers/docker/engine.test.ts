@@ -3,8 +3,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import t, { type Test } from 'tap'
 import { Engine, type EngineVersion, findEngineSocket, negotiate } from '../../../lib/drivers/docker/engine.js'
+import { execIn } from '../../../lib/drivers/docker/exec.js'
 import { createPeer, dockerDriver, inlineDriver } from '../../../lib/index.js'
 import { eventually } from '../../support/engine.js'
 
@@ -75,4 +77,26 @@ t.test("an app's own driver named docker runs tasks without an image", async (t)
     restart: { when: 'none' },
   })
   await t.resolves(eventually('it has run', async () => (await peer.tasks.list()).items[0]?.observed === 'complete'))
+})
+
+t.test('a probe has reached its container only if containerd has tried its command', async (t) => {
+  const cases = [
+    { Pid: 0, isReached: false },
+    { Pid: 7, isReached: true },
+    { Pid: 0, output: 'connection error: dial unix containerd.sock', isReached: false },
+    { Pid: 7, output: 'connection error: dial unix containerd.sock', isReached: true },
+    { Pid: 0, output: 'OCI runtime exec failed: /run/containerd/a: no such file', isReached: true },
+  ]
+  for (const { Pid, output, isReached } of cases) {
+    const [socket, timeout] = [new PassThrough(), new AbortController()]
+    if (output) socket.end(Buffer.concat([Uint8Array.of(1, 0, 0, 0, 0, 0, 0, output.length), Buffer.from(output)]))
+    const read = async () => {
+      if (!output) setImmediate(() => timeout.abort())
+      return { Pid, Running: false, ExitCode: 126 }
+    }
+    const engine = { call: async () => ({ Id: 'a' }), hijack: async () => socket, read } as unknown as Engine
+    let delay: string | undefined
+    const ended = execIn(engine, 'c', ['true'], { signal: timeout.signal, isProbe: true, onDelay: (why) => (delay = why) })
+    t.strictSame([await ended.catch(() => 'timeout'), delay === undefined], [output ? 126 : 'timeout', isReached])
+  }
 })

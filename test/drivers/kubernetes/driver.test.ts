@@ -236,6 +236,19 @@ t.test('without the right to budgets, pods still run, and the node names the rig
   await eventually('the warning ends', () => driver.status?.().warning === undefined)
 })
 
+t.test("a drain's eviction is not the task's failure, but the kubelet's may be", async (t) => {
+  const { api, start } = await setUp(t)
+  for (const reason of ['EvictionByEvictionAPI', 'TerminationByKubelet']) {
+    const unit = await start()
+    const conditions = [{ type: 'DisruptionTarget', status: 'True', reason }]
+    api.send('MODIFIED', {
+      ...[...api.pods.values()].at(-1),
+      status: statusWith({ terminated: { exitCode: 0 } }, { conditions }),
+    })
+    t.equal((await unit.wait()).why?.startsWith('evicted: '), reason !== 'TerminationByKubelet')
+  }
+})
+
 t.test('one call of the metrics API measures all pods', async (t) => {
   const { api, start } = await setUp(t)
   const units = [await start(), await start()]
