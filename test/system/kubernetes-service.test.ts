@@ -82,9 +82,10 @@ services:
 
   for (const minRunning of [2, 1]) {
     await deploy(serving('two'), `replicas: 2\n      x-skein-min-running: ${minRunning}`)
-    await eventually('the budget counts both pods', async () => {
-      const { status } = (await ns.api('GET', 'policy/v1/poddisruptionbudgets')).items[0] ?? {}
-      return status?.currentHealthy === 2 && status.disruptionsAllowed === 2 - minRunning
+    await eventually('the budget counts both pods, and another holds the peer', async () => {
+      const [tasks, peer] = (await ns.api('GET', 'policy/v1/poddisruptionbudgets')).items
+      const isPeerHeld = peer?.status?.expectedPods === 1 && peer.status.disruptionsAllowed === 0
+      return isPeerHeld && tasks.status?.currentHealthy === 2 && tasks.status.disruptionsAllowed === 2 - minRunning
     })
   }
   t.match(await taskPods(), [{ metadata: { ownerReferences: [{ controller: true }] } }], 'kubectl drain needs no --force')

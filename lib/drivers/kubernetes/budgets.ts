@@ -1,8 +1,8 @@
-/** Keeps a PodDisruptionBudget for each service with `minRunning`, and its label on the pods that count. */
+/** Keeps a PodDisruptionBudget for each service with `minRunning`, its label on the pods that count, and one for their peer. */
 import { messageOf } from '../../base/errors.js'
 import { type Api, isPassing, retryMs, statusOf } from './api.js'
 import { uniqueName } from './pod-names.js'
-import { budgetOf, type Owner, servingLabel } from './task-objects.js'
+import { budgetOf, type Owner, peerBudgetOf, servingLabel } from './task-objects.js'
 
 interface Listed {
   readonly items: readonly { readonly metadata: { readonly name: string; readonly ownerReferences?: readonly Owner[] } }[]
@@ -24,6 +24,9 @@ export class Budgets {
   #written = this.#desired
   /** The labels that are still to be written, by pod. They wait here until their service has a budget. */
   readonly #labels = new Map<string, Serving>()
+  /** The services of the pods that have served and have not ended. */
+  readonly #served = new Map<string, string>()
+  #isPeerNeeded = false
   #isWorking = false
 
   constructor(api: Api, peer: Promise<Owner>, troubled: (why: string | undefined) => void) {
@@ -34,16 +37,26 @@ export class Budgets {
 
   set(minRunning: ReadonlyMap<string, number>): void {
     this.#desired = minRunning
-    void this.#work()
+    this.#update()
   }
 
   setServing(pod: string, serving: Serving): void {
     this.#labels.set(pod, serving)
-    if (this.#desired.has(serving.service)) void this.#work()
+    if (serving.isServing) this.#served.set(pod, serving.service)
+    if (this.#desired.has(serving.service)) this.#update()
   }
 
   forget(pod: string): void {
     this.#labels.delete(pod)
+    if (this.#served.delete(pod) && this.#isPeerNeeded) this.#update()
+  }
+
+  #update(): void {
+    const isPeerNeeded = [...this.#served.values()].some((service) => this.#desired.has(service))
+    // Budgets are written whenever the map is another object.
+    if (isPeerNeeded !== this.#isPeerNeeded) this.#desired = new Map(this.#desired)
+    this.#isPeerNeeded = isPeerNeeded
+    void this.#work()
   }
 
   /** Even a refused write is repeated, so that a right takes effect as soon as an operator grants it. */
@@ -70,6 +83,10 @@ export class Budgets {
   async #writeBudgets(desired: ReadonlyMap<string, number>): Promise<void> {
     const peer = await this.#peer
     const budgets = [...desired].map(([service, count]) => budgetOf(service, count, peer))
+    if (this.#isPeerNeeded) {
+      await this.#writeLabel(peer.name, { service: peer.uid, isServing: true })
+      budgets.push(peerBudgetOf(peer))
+    }
     const apply = {
       group,
       contentType: 'application/apply-patch+yaml',

@@ -63,6 +63,12 @@ export function budgetOf(service: string, minAvailable: number, peer: Owner) {
   }
 }
 
+/** Holds back the eviction of a peer's pod, which ends all its tasks at once. That pod's serving label has its own uid. */
+export function peerBudgetOf(peer: Owner): ReturnType<typeof budgetOf> {
+  const budget = budgetOf(peer.uid, 1, peer)
+  return { ...budget, metadata: { ...budget.metadata, name: `skein.${peer.name}` } }
+}
+
 /** The Secret's `data`, or undefined if the task needs no Secret. */
 export function payloadsOf(task: Assigned): Readonly<Record<string, string>> | undefined {
   const entries = (['secret', 'config'] as const).flatMap((kind) =>
