@@ -15,6 +15,8 @@ interface Undecided {
 export interface Destination {
   readonly hasEngine: boolean
   readonly running: readonly ServiceSpec[]
+  /** No cluster was asked. The services may run as processes, so a file that is valid only for those stays valid. */
+  readonly isAssumed?: boolean
 }
 
 /** The active services with `build` and a command that were read as processes. */

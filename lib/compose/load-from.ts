@@ -116,7 +116,8 @@ export function originFrom({ name, source, services, files, lines, named }: Pars
 }
 
 export async function outlineFrom(files: readonly string[], supply: Supply): Promise<StackOutline & { readonly text: string }> {
-  const parsed = await parseFiles(files, supply)
+  const destination = supply.destination ?? (async () => ({ hasEngine: true, running: [], isAssumed: true }))
+  const parsed = await parseFiles(files, { ...supply, destination })
   return { ...accepted(parsed), text: printStack(parsed.source as SourceMap, parsed.lines) }
 }
 
@@ -201,7 +202,9 @@ async function readForDestination(texts: readonly StackText[], dir: string, supp
     .map((each) => ({ ...each, hasDockerfile: buildable.has(each.name) }))
     .filter((each) => each.hasDockerfile || each.hasVolumes)
   if (candidates.length === 0) return parsed
-  return await readWith(containersAmong(candidates, await supply.destination()))
+  const destination = await supply.destination()
+  const decided = await readWith(containersAmong(candidates, destination))
+  return destination.isAssumed && decided.findings.problems.length > 0 ? parsed : decided
 }
 
 async function hasDockerfile(

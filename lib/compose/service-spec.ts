@@ -1,5 +1,6 @@
 /** Turns the keys of a service into a spec. */
 
+import { builtContainerLabel } from '../model/built-container.js'
 import { defaultNetwork } from '../model/network.js'
 import type { Port } from '../model/port.js'
 import type { RestartPolicy, ServiceSpec, TaskTemplate } from '../model/service.js'
@@ -61,7 +62,11 @@ export function specOf(
     warn(fieldAt(field, 'deploy', 'replicas'), 'ignored, because `x-skein-autoscale` chooses the count', findings)
   return {
     name,
-    labels: { ...deploy.labels, ...defined({ [imageLabel]: given.image }), [namespaceLabel]: context.stack },
+    labels: {
+      ...deploy.labels,
+      ...defined({ [imageLabel]: given.image, [builtContainerLabel]: context.containers?.has(service.key) ? 'true' : undefined }),
+      [namespaceLabel]: context.stack,
+    },
     task,
     ...defined({
       mode: ignoresReplicas ? undefined : mode,

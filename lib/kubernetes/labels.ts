@@ -2,11 +2,12 @@
 
 import { annotationsOf, isLabelKey } from '../drivers/kubernetes/pod-names.js'
 import type { Texts } from '../drivers/kubernetes/pod-types.js'
+import { builtContainerLabel } from '../model/built-container.js'
 import { isPrivateLabel } from '../model/hidden.js'
 import type { App, Draft } from './draft.js'
 
 export function annotationsFrom(draft: Draft, app: App, labels: Texts | undefined, at: string): Texts | undefined {
-  const own = Object.entries(labels ?? {}).filter(([key]) => !key.startsWith('com.docker.stack.'))
+  const own = Object.entries(labels ?? {}).filter(([key]) => !key.startsWith('com.docker.stack.') && key !== builtContainerLabel)
   const kept = own.filter(([key]) => !/^traefik\./i.test(key) && !isPrivateLabel(key))
   if (kept.length < own.length) draft.note(app, at, `Traefik's labels are left out; ${fateOfRoutes(app)}`)
   const invalid = kept.flatMap(([key]) => (isLabelKey(key) ? [] : key))

@@ -1,8 +1,10 @@
 import t from 'tap'
 import { loadStack, loadStackText } from '../../lib/compose/index.js'
+import { outlineStack } from '../../lib/compose/load.js'
+import { refuseAccidentalProcess } from '../../lib/model/built-container.js'
 import { driverOf } from '../../lib/model/driver-abilities.js'
 import type { NodeDescription } from '../../lib/model/node.js'
-import type { TaskTemplate } from '../../lib/model/service.js'
+import type { ServiceSpec, TaskTemplate } from '../../lib/model/service.js'
 
 const web = { build: '.', command: 'serve' }
 const db = { ...web, volumes: ['data:/data'] }
@@ -46,3 +48,15 @@ for (const [name, given, expected] of cases)
       t.equal(stack.builds.length, expected.split('docker').length - 1)
     }
   })
+
+t.test('`stack config` shows the container, and only a named driver turns it into a process', async (t) => {
+  const [whole, short] = [{ services: { db }, volumes: { data: {} } }, { services: { db } }]
+  const cwd = t.testdir({ Dockerfile: 'FROM a', whole: JSON.stringify(whole), short: JSON.stringify(short) })
+  const read = async (load: typeof loadStack | typeof outlineStack, file: string) =>
+    (await load(file, { stack: 's', cwd })).services[0] as ServiceSpec
+  const [container, plain] = [await read(outlineStack, 'whole'), await read(loadStack, 'whole')]
+  t.equal(driverOf(container.task), 'docker')
+  t.strictSame(await read(outlineStack, 'short'), plain, 'a file that only a process accepts stays valid')
+  t.throws(() => refuseAccidentalProcess(container, plain), /s_db is a container.*x-skein-driver/)
+  t.doesNotThrow(() => refuseAccidentalProcess(container, { ...plain, task: { ...plain.task, driver: 'process' } }))
+})

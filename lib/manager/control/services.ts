@@ -6,6 +6,7 @@ import type { Endpoint } from '../../contract/networks.js'
 import type { List } from '../../contract/objects.js'
 import type { Service } from '../../contract/service-state.js'
 import type { serviceVerbs } from '../../contract/services.js'
+import { refuseAccidentalProcess } from '../../model/built-container.js'
 import { claimsOf, contest, yielding } from '../../model/handover.js'
 import { levelOf } from '../../model/level.js'
 import { defaultNamespace, inNamespace, namespaceOf, type Sight } from '../../model/namespace.js'
@@ -87,6 +88,7 @@ export function serviceHandlers({
       checkName(record, given)
       const { spec, adopted } = await prepare(record.id, newServiceSpec(given, record.spec), { ...context, acceptMissingImage })
       await pauseIfLarge(spec)
+      refuseAccidentalProcess(record.spec, spec)
       refuseUpdateOverBudget(view(), record, spec)
       const update: Op = { op: 'service.update', id: record.id, spec, ifVersion: version }
       await submit(
