@@ -29,9 +29,13 @@ export async function repeatedSecrets(
   { services, configs }: Pick<ExportInput, 'services' | 'configs'>,
   call: Call,
 ): Promise<readonly Uint8Array[]> {
+  const inConfigs = [...configs.values()].flatMap((data) => (data.includes(0) ? [] : wordsIn(Buffer.from(data).toString())))
   // The file of a secret often ends with a newline, which a variable lacks.
   const texts = new Set(
-    services.flatMap(candidatesIn).flatMap((text) => [text, ...['', '\n', '\r\n'].map((end) => text.trim() + end)]),
+    [...services.flatMap(candidatesIn), ...inConfigs].flatMap((text) => [
+      text,
+      ...['', '\n', '\r\n'].map((end) => text.trim() + end),
+    ]),
   )
   const candidates = [...Array.from(texts, (text) => Buffer.from(text)), ...configs.values()].filter(
     ({ length }) => length > 0 && length <= payloadBytesMax.secret,
@@ -50,9 +54,12 @@ function candidatesIn({ task, preDeploy, labels }: ServiceSpec): readonly string
   const { env, command, container, health, ready } = task
   const variables = [env, preDeploy?.env].flatMap((each) => Object.values(each ?? {}))
   const others = [command, container?.entrypoint, health?.command, ready?.command, preDeploy?.command, labels, container?.labels]
-  const words = [...variables, ...others.flatMap((each) => Object.values<string>(each ?? {}))].flatMap((text) => [
-    text,
-    ...text.split(/[\s:@;&,"']/).flatMap((word) => [word, word.slice(word.indexOf('=') + 1)]),
-  ])
-  return [...variables, ...words.filter(({ length }) => length >= soughtBytesMin)]
+  return [...variables, ...[...variables, ...others.flatMap((each) => Object.values<string>(each ?? {}))].flatMap(wordsIn)]
+}
+
+/** A secret may hold any separator itself, as base64 holds `/` and `=`. So the text is split in several ways. */
+function wordsIn(text: string): readonly string[] {
+  const words = [/["']/, /[\s"'<>]/, /[\s:@;&,"']/, /[^\w.+~-]/].flatMap((separator) => text.split(separator))
+  const values = words.flatMap((word) => [word, word.slice(word.indexOf('=') + 1), /:\/\/[^:]*:(.+)@/.exec(word)?.[1] ?? ''])
+  return [text, ...values.filter((value) => !value.includes('\n'))].filter(({ length }) => length >= soughtBytesMin)
 }

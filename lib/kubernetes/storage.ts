@@ -29,6 +29,8 @@ export interface DataFolder {
   readonly mount: VolumeMount
   readonly isClaim: boolean
   readonly users: ReadonlySet<App>
+  /** The users that write this very folder. A claim may hold several folders. */
+  readonly writers: readonly App[]
 }
 
 /** Data that outlives pods. */
@@ -106,7 +108,8 @@ export class Storage {
       const made = { name, mountPath: mount.target, readOnly: mount.readOnly || undefined, ...settings }
       mounted.mounts.push(made)
       const users = this.#stores.get(this.#storeOf(mount) ?? '')?.users
-      if (users !== undefined) mounted.folders.push({ at, mount: made, isClaim: !('hostPath' in source), users })
+      const writers = [...(users ?? [])].filter((user) => writes(user, app.promises.mounts[index]?.data))
+      if (users !== undefined) mounted.folders.push({ at, mount: made, isClaim: !('hostPath' in source), users, writers })
       if (hasTemplate(mount.target) || (mount.type === 'bind' && hasTemplate(mount.source)))
         this.#draft.note(app, at, 'Kubernetes fills in no template in a path')
     }
@@ -238,6 +241,10 @@ interface Translated extends Omit<VolumeMount, 'name' | 'mountPath'> {
   readonly wanted: string
   readonly source: object
   readonly template?: { readonly metadata: object; readonly spec: object }
+}
+
+function writes({ promises }: App, data: string | undefined): boolean {
+  return promises.mounts.some((mount) => mount.isWritten && mount.data === data)
 }
 
 /** Replicas that share their data need one claim. */

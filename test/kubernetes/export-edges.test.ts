@@ -123,8 +123,11 @@ t.test('a user without root can write its volumes', async (t) => {
     owner: { image, user: '7:8', volumes: ['b:/data'] },
     all: { image, user: '7', volumes: ['c:/data'], deploy: { mode: 'global' } },
     root: { image, user: 'root', volumes: ['d:/data'] },
+    dump: { image, volumes: ['e:/data:ro'] },
+    db: { image, user: '5', volumes: ['e:/data'] },
+    other: { image, user: '6', volumes: ['e:/data'] },
   }
-  const { get } = await exportIn(dirOf(t, { services, volumes: { a: {}, b: {}, c: {}, d: {} } }))
+  const { get } = await exportIn(dirOf(t, { services, volumes: { a: {}, b: {}, c: {}, d: {}, e: {} } }))
   const accessOf = (id: string) => {
     const { securityContext, initContainers: [init] = [] } = get(id).spec.template.spec
     return [securityContext.fsGroup, init && `${init.securityContext.runAsUser}: ${init.command.join(' ')}`]
@@ -133,6 +136,9 @@ t.test('a user without root can write its volumes', async (t) => {
   t.strictSame(accessOf('StatefulSet/owner'), [8, '7: mkdir -p -m 775 /volumes/b/data'])
   t.strictSame(accessOf('DaemonSet/all'), [undefined, '0: chown 7:7 /volumes/c'])
   t.strictSame(accessOf('StatefulSet/root'), [undefined, undefined])
+  for (const name of ['dump', 'db', 'other'])
+    t.strictSame(accessOf(`Deployment/${name}`), [5, '5: mkdir -p -m 775 /volumes/e/data'], `${name} may start first`)
+  t.match(get('DaemonSet/all').spec.template.spec.initContainers[0].image, 'library/busybox', 'the image may be distroless')
 })
 
 t.test('a running stack hides the variables that repeat a secret, and promises no Ingress without a route', async (t) => {
