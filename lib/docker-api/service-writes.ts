@@ -6,6 +6,7 @@ import { isSkeinError } from '../base/errors.js'
 import { withFence } from '../contract/call-options.js'
 import type { Service } from '../contract/service-state.js'
 import { changedFields } from '../model/changed-fields.js'
+import { dataSwitchWarnings } from '../model/data-switch.js'
 import { modeName } from '../model/mode.js'
 import type { ResolvedPort } from '../model/port.js'
 import { hasRollouts } from '../model/rollout-policy.js'
@@ -21,7 +22,13 @@ import { storeLogin } from './registry-auth.js'
 import type { ApiRequest, ApiWorld } from './route.js'
 import { noteOf } from './service-spec/note.js'
 import { platformWarnings, withNodeNames } from './service-spec/placement.js'
-import { changedRouteLabels, promiseWarnings, refuseStaleRoutes, splitFolderWarnings } from './service-spec/promises.js'
+import {
+  changedRouteLabels,
+  promiseWarnings,
+  refuseStaleRoutes,
+  splitFolderWarnings,
+  unroutedWarnings,
+} from './service-spec/promises.js'
 import { withNames } from './service-spec/references.js'
 import { type DockerSpec, readDockerSpec } from './service-spec/shape.js'
 import { type Translation, toSkein } from './service-spec/translate.js'
@@ -56,7 +63,8 @@ export async function updateService(world: ApiWorld, request: ApiRequest): Promi
   const ofPromises = isEcho ? [] : promiseWarnings(was.spec, spec)
   const isForced = sent.TaskTemplate?.ForceUpdate !== (noteOf(was.spec).sent.TaskTemplate?.ForceUpdate ?? 0)
   // An echo does not ask for another of skein's own builds, which may be the one that was rolled back.
-  const readsTag = isForced || !(isDeepStrictEqual(spec.task, was.spec.task) || (isEcho && spec.task.localImage?.stored))
+  const changesTask = !(isDeepStrictEqual(spec.task, was.spec.task) || (isEcho && spec.task.localImage?.stored))
+  const readsTag = isForced || changesTask || (!isEcho && needsNewTasks(was))
   // Swarm takes any new image, and lets the update fail by its `FailureAction`.
   const options = {
     ...(isEcho ? request.call : asDeploy(request, spec)),
@@ -68,6 +76,11 @@ export async function updateService(world: ApiWorld, request: ApiRequest): Promi
   // No signal: a client that leaves now must not record the counter without its restart.
   if (isForced && isDeepStrictEqual(now.spec.task, was.spec.task)) await services.restart(was.id)
   return [...warnings, ...ofPromises, ...(isForced ? [] : jobWarnings(was, now))]
+}
+
+/** Swarm's nodes would read the tag for these tasks, so a fix under the same tag arrives with an unchanged deploy. */
+function needsNewTasks({ job, running, desired, update }: Service): boolean {
+  return job === undefined ? running < desired || update?.state === 'paused' : job.state === 'failed'
 }
 
 /** Swarm runs a job at every update, and the docker command reports the last run as if it were new. */
@@ -91,7 +104,11 @@ export async function rollBackService(world: ApiWorld, request: ApiRequest): Pro
       ? await services.replace(id, previous, was.version, { ...request.call, acceptMissingImage: true })
       : await services.rollback(id, { ...request.call, to })
   const paths = changedFields(spec, now.spec).flatMap(({ path }) => (path === 'note' ? [] : path))
-  return [...(paths.length === 0 ? [] : [`the rollback changes ${paths.join(', ')}`]), ...guardWarnings(spec, now.spec)]
+  return [
+    ...(paths.length === 0 ? [] : [`the rollback changes ${paths.join(', ')}`]),
+    ...guardWarnings(spec, now.spec),
+    ...dataSwitchWarnings(spec, now.spec),
+  ]
 }
 
 /** A whole spec with a stack's label comes from `docker stack deploy`, which overtakes the deploys of that stack. */
@@ -148,11 +165,11 @@ async function prepare(
 async function checkInStack({ cluster, reads }: ApiWorld, spec: ServiceSpec, was: ServiceSpec | undefined): Promise<Warnings> {
   const name = (was ?? spec).labels?.[stackLabel]
   const hasNewBind = spec.task.mounts !== was?.task.mounts && spec.task.mounts?.some(({ type }) => type === 'bind')
-  const isConcerned = name !== undefined && (hasNewBind || (was && changedRouteLabels(was, spec).length > 0))
+  const isConcerned = name !== undefined && (hasNewBind || changedRouteLabels(was, spec).length > 0)
   const services = isConcerned ? (await reads.get('services', () => cluster.services.list())).items : []
   const stack = services.map((each) => each.spec).filter(({ labels }) => labels?.[stackLabel] === name)
   if (was !== undefined) refuseStaleRoutes(was, spec, stack)
-  return splitFolderWarnings(spec, stack)
+  return [...splitFolderWarnings(spec, stack), ...unroutedWarnings(was, spec, stack)]
 }
 
 async function inSwarmWords({ cluster }: ApiWorld, error: unknown): Promise<never> {

@@ -7,7 +7,12 @@ import t from 'tap'
 import { messageOf } from '../../lib/base/errors.js'
 import { dataVolumeOf } from '../../lib/client/files/travel.js'
 import { loadStack, parseStack, type Stack } from '../../lib/compose/index.js'
-import { promiseWarnings, refuseStaleRoutes, splitFolderWarnings } from '../../lib/docker-api/service-spec/promises.js'
+import {
+  promiseWarnings,
+  refuseStaleRoutes,
+  splitFolderWarnings,
+  unroutedWarnings,
+} from '../../lib/docker-api/service-spec/promises.js'
 import { readDockerSpec } from '../../lib/docker-api/service-spec/shape.js'
 import { toDocker, toSkein } from '../../lib/docker-api/service-spec/translate.js'
 import { plainName } from '../../lib/drivers/kubernetes/pod-names.js'
@@ -80,12 +85,39 @@ t.test('a label that a route was made from cannot change, on whichever service i
   t.match(relabel(admin, { 'traefik.docker.network': 'n' }), 'keeps its routes as they are: a.test/ (allow)')
   t.equal(relabel(edge, { 'traefik.http.middlewares.unused.compress': 'true' }), '')
   t.match(relabel(own, { 'traefik.enable': 'false' }), 'c.test/ (no guard)')
+  const added = { ...bare, labels: { [rule]: 'Host(`d.test`)' } }
+  t.match(unroutedWarnings(undefined, added, stack), [/st_db gets no route/])
+  t.strictSame(unroutedWarnings(undefined, added, [own]), [], "the labels are for the user's own Traefik")
+})
+
+t.test("a service keeps the isolation that Docker's client drops from its file", async (t) => {
+  const specWith = (keys: object) =>
+    parseStack(JSON.stringify({ services: { db: { image: 'a:1', ...keys } } }), { stack: 'st', dir: '/', env: {} })
+      .services[0] as ServiceSpec
+  for (const keys of [{ network_mode: 'none' }, { network_mode: 'host' }, { security_opt: ['no-new-privileges'] }]) {
+    const { spec, said } = deployed(specWith(keys), specWith({}))
+    t.strictSame(spec.task, specWith(keys).task)
+    t.match(said, `keeps its ${Object.keys(keys)}`)
+    t.strictSame(deployed(spec, specWith({})).spec, spec, 'a second deploy writes nothing')
+  }
+  const onHost = deployed(specWith({}), specWith({ network_mode: 'host' })).spec
+  t.strictSame(deployed(onHost, specWith({})).spec.task.networks, ['st_default'], 'the client can undo what it has sent')
+  const { spec } = deployed(specWith({ ports: ['127.0.0.1:8080:80'] }), specWith({ ports: ['8080:81'] }))
+  t.strictSame(spec.ports, [{ target: 81, published: 8080, address: '127.0.0.1' }])
 })
 
 const selfHosted = join(publicDir, '../self-hosted')
 const skip = existsSync(publicDir) && existsSync(selfHosted) ? false : 'needs ../shared/data/compose and self-hosted'
 
-/** skein refuses file 19, which uses a network that it does not define. */
+/** File 19 shows every key, and nobody can deploy it as it is. This adds what it names without a definition. */
+function completed(text: string): string {
+  return text
+    .replace('node=foo', 'node.hostname==foo')
+    .replace(/^networks:$/m, '$&\n  other-other-network:')
+    .replace(/^volumes:$/m, '$&\n  datavolume:')
+    .replace(/^ {2}(?:config|secret)4:$/gm, '$&\n    file: data')
+}
+
 function publicStacks(): Promise<Stack[]> {
   const env = {
     USERNAME: 'a',
@@ -95,8 +127,11 @@ function publicStacks(): Promise<Stack[]> {
     HOME: '/home/me',
     COMPOSE_PROFILES: '*',
   }
-  const read = async (path: string) => (existsSync(path) ? readFileSync(path) : Buffer.from('A=b\n'))
-  const filesIn = (dir: string) => readdirSync(dir).flatMap((name) => (/^(?!19).*\.ya?ml$/.test(name) ? join(dir, name) : []))
+  const read = async (path: string) => {
+    const text = existsSync(path) ? readFileSync(path, 'utf8') : 'A=b\n'
+    return Buffer.from(path.endsWith('full-example.yml') ? completed(text) : text)
+  }
+  const filesIn = (dir: string) => readdirSync(dir).flatMap((name) => (/^.*\.ya?ml$/.test(name) ? join(dir, name) : []))
   const projects = readdirSync(selfHosted).flatMap((name) =>
     name.includes('.') ? [] : [filesIn(join(selfHosted, name)).sort().reverse()],
   )

@@ -59,7 +59,8 @@ export function hasSameTarget(one: Mount, other: Mount): boolean {
 function tailOf(mount: Mount): string | undefined {
   if (mount.type === 'files') return posix.resolve('/', mount.source).slice(1)
   const folder = mount.type === 'volume' ? /_dir\.(.+)$/.exec(mount.source ?? '')?.[1] : undefined
-  return folder?.replace(/\.\.?/g, (dots) => (dots === '.' ? '/' : '.'))
+  const path = folder?.replace(/\.\.?/g, (dots) => (dots === '.' ? '/' : '.'))
+  return path && posix.resolve('/', path).slice(1)
 }
 
 /** The same relative path gives another absolute path in each checkout. */

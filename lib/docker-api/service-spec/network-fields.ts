@@ -33,7 +33,13 @@ export const ports: Lens<readonly DockerPort[]> = {
         const name = /^[A-Za-z0-9][-\w]{0,62}$/.test(Name ?? '') ? Name : undefined
         const published = PublishedPort ?? (target === undefined ? 0 : undefined)
         const alike = old.filter((each) => isShown(each) && each.target === target && (each.protocol ?? 'tcp') === protocol)
-        const { address, balance, proxyProtocol } = alike.find((each) => each.published === published) ?? alike[0] ?? {}
+        // A port on 127.0.0.1 must not open to everyone because its target has changed.
+        const retargeted = old.find((each) => published && each.published === published && (each.protocol ?? 'tcp') === protocol)
+        const {
+          address = retargeted?.address,
+          balance,
+          proxyProtocol,
+        } = alike.find((each) => each.published === published) ?? alike[0] ?? {}
         const unusual = { protocol: protocol === 'tcp' ? undefined : protocol, mode: mode === 'host' ? mode : undefined }
         return [defined({ name, target, published, ...unusual, address, balance, proxyProtocol })]
       },

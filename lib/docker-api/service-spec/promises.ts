@@ -52,8 +52,19 @@ export function refuseStaleRoutes(was: ServiceSpec, now: ServiceSpec, stack: rea
   }
 }
 
-export function changedRouteLabels(was: ServiceSpec, now: ServiceSpec): readonly string[] {
-  const [before, after] = [routeLabelsOf(was), routeLabelsOf(now)]
+/** In a stack whose labels skein has read, a user expects a route of each new rule too. */
+export function unroutedWarnings(
+  was: ServiceSpec | undefined,
+  now: ServiceSpec,
+  stack: readonly ServiceSpec[],
+): readonly string[] {
+  const rules = changedRouteLabels(was, now).filter((name) => name.endsWith('.rule') && routeLabelsOf(now).has(name))
+  if (rules.length === 0 || !stack.some(isRoutedByLabels)) return []
+  return [`${now.name} gets no route or guard from ${rules.join(', ')}; only \`skein stack deploy\` reads Traefik's labels`]
+}
+
+export function changedRouteLabels(was: ServiceSpec | undefined, now: ServiceSpec): readonly string[] {
+  const [before, after] = [was ? routeLabelsOf(was) : new Map<string, string>(), routeLabelsOf(now)]
   return [...new Set([...after.keys(), ...before.keys()])].filter((name) => before.get(name) !== after.get(name))
 }
 

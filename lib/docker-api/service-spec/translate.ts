@@ -9,6 +9,7 @@ import { isCommon } from '../../model/spec-promises.js'
 import { isOnNodeDisk } from '../../model/volume.js'
 import { type Field, objectionsTo, toNanos, valueAt, withValue } from './field.js'
 import { fields } from './fields.js'
+import { withIsolationKept } from './kept-isolation.js'
 import { withMountsKept } from './kept-mounts.js'
 import { noteOf, noteText } from './note.js'
 import { defaultPace } from './policy-fields.js'
@@ -58,6 +59,7 @@ export function toSkein(sent: DockerSpec, stored?: Stored, { isEcho = false, mus
   }
   if (was !== undefined)
     spec = withMountsKept(was, spec, { ...objectionsTo('TaskTemplate.ContainerSpec.Mounts', warnings), isEcho })
+  if (was !== undefined && !isEcho) spec = withIsolationKept(was, spec, warnings)
   warnings.push(...sharedVolumeWarnings(spec))
   const { echoes } = noteOf(spec)
   const noted = (count: number): ServiceSpec => ({
