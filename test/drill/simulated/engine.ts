@@ -29,6 +29,8 @@ export interface Container {
   state: 'created' | 'starting' | 'healthy' | 'stopping' | 'exited'
   /** The command `ready` fails in it. */
   isUnready?: boolean
+  /** The container serves, but its engine starts no command in it. */
+  isUnreached?: boolean
   endedWithEngine: boolean
   readonly exit: Deferred<number>
 }

@@ -5,6 +5,7 @@ import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { Unit, UnitEnd } from '../../../lib/drivers/driver.js'
+import { blamed } from '../../../lib/drivers/probe-failure.js'
 import { containerWaitMs } from '../../../lib/model/outliving.js'
 import { engineLostMessage } from '../../../lib/model/task.js'
 import type { Container, Engine } from './engine.js'
@@ -45,8 +46,9 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     stop,
     remove: stop,
     async *logs() {},
-    async exec([command]) {
+    async exec([command], options) {
       if (!engine.isUp) throw away()
+      if (container.isUnreached) throw blamed(new Error('error dialing backend'), engine.host, options)
       return container.state === 'healthy' && !(command === 'ready' && container.isUnready) ? 0 : 1
     },
   }

@@ -2,6 +2,7 @@
 import type { Service } from '../../../lib/contract/service-state.js'
 import type { CanaryPolicy } from '../../../lib/model/canary.js'
 import { tagOf } from '../../drill/simulated/programs.js'
+import { deployWithDocker } from '../world/docker-client.js'
 import { type Given, isRolling } from '../world/operator.js'
 import { names, type Quality, withVersion } from '../world/shapes.js'
 import type { World } from '../world/world.js'
@@ -23,6 +24,18 @@ export const rollouts = {
       world.visitors.during('few', async () => {
         await deployOf('faulty', timed).play(world, meanwhile)
       }),
+  },
+  'docker-deploy': {
+    verbs: ['services.replace'],
+    async play(world, meanwhile) {
+      const version = world.operator.newVersion('good')
+      const given = await roll(world, `docker stack deploy ${version}`, (before) => {
+        // Docker's API has no field for a canary, so the service keeps its policy. A timed canary promotes itself.
+        if (before.spec.update?.canary?.promote === 'manual') world.ledger.deploysCanary(version, manual)
+        return deployWithDocker(world, before, withVersion(before.spec, world.setting, version))
+      })
+      await follow(world, given, meanwhile)
+    },
   },
   'canary-promote': canaryOf('promote'),
   'canary-abort': canaryOf('abort'),
@@ -84,7 +97,7 @@ async function deploy(world: World, version: string, canary?: CanaryPolicy): Pro
 }
 
 /** Gives a command that begins or continues a rollout. */
-function roll({ operator, cluster, judge }: World, words: string, write: () => Promise<Service>): Promise<Given> {
+function roll({ operator, cluster, judge }: World, words: string, write: (before: Service) => Promise<Service>): Promise<Given> {
   return operator.give({
     words,
     write,

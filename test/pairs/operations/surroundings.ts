@@ -18,6 +18,8 @@ export const surroundings = {
       const [[container], { lastUnready }] = [world.serving(), world.ledger]
       if (container === undefined) return await meanwhile()
       world.tell(`slot ${container.slot} (${container.program.version}) turns unready`)
+      // Nobody could know of an unready task that no probe reaches.
+      container.isUnreached = false
       container.isUnready = true
       // Until the leader knows, it may stop the other tasks.
       lastUnready.add(container)
@@ -28,6 +30,21 @@ export const surroundings = {
       container.isUnready = false
       await world.sleep(noticeMs)
       lastUnready.delete(container)
+    },
+  },
+  unreached: {
+    verbs: [],
+    needs: ['ready-check'],
+    async play(world, meanwhile) {
+      // The engines call a container healthy before its first probe has passed.
+      const containers = world.serving()
+      await world.sleep(noticeMs)
+      world.tell('probes do not reach the tasks that serve')
+      for (const each of containers) each.isUnreached = true
+      await world.sleep(noticeMs)
+      await meanwhile()
+      world.tell('probes reach the tasks again')
+      for (const each of containers) each.isUnreached = false
     },
   },
   'busy-worker': {

@@ -1,0 +1,39 @@
+/** Updates the service through the handler of Docker's socket, without HTTP. */
+import { SkeinError } from '../../../lib/base/errors.js'
+import { silentLogger } from '../../../lib/base/logger.js'
+import type { Service } from '../../../lib/contract/service-state.js'
+import { DockerError } from '../../../lib/docker-api/errors.js'
+import { Query } from '../../../lib/docker-api/query.js'
+import { worldOf } from '../../../lib/docker-api/serve.js'
+import { withValue } from '../../../lib/docker-api/service-spec/field.js'
+import { toDocker } from '../../../lib/docker-api/service-spec/translate.js'
+import { updateService } from '../../../lib/docker-api/service-writes.js'
+import type { ServiceSpec } from '../../../lib/model/service.js'
+import type { World } from './world.js'
+
+/** Sends what Docker's API can express of `spec` as the client's own spec, as `docker stack deploy` does. */
+export async function deployWithDocker(
+  { cluster, time }: World,
+  { id, version, desired }: Service,
+  spec: ServiceSpec,
+): Promise<Service> {
+  const over = new AbortController()
+  const { signal } = over
+  const sent = withValue(toDocker({ spec, desired }), 'TaskTemplate.Runtime', undefined)
+  try {
+    await updateService(worldOf({ cluster, node: undefined, clock: time.clock, logger: silentLogger, stopping: signal }), {
+      ref: id,
+      query: new Query(`version=${version}`),
+      minor: 50,
+      signal,
+      call: { signal },
+      header: () => undefined,
+      body: async (reader) => reader(sent, ''),
+    })
+    return await cluster.services.get(id)
+  } catch (error) {
+    throw error instanceof DockerError ? new SkeinError('ERR_SKEIN_PRECONDITION', error.message, { what: 'update' }) : error
+  } finally {
+    over.abort()
+  }
+}
