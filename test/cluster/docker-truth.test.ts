@@ -1,6 +1,9 @@
 /** Docker's socket reports what is true. No node has an engine, so containers stay pending and processes run. */
 import '../support/short-watch.js'
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { createInterface } from 'node:readline'
 import { json } from 'node:stream/consumers'
 import t from 'tap'
@@ -42,6 +45,23 @@ t.test("a stack's secret means the generation with the data that the client has 
     t.strictSame((await peer.services.get('s_a')).spec.task.secrets, [{ secret, target: 'key' }])
   }
   t.equal((await send('three')).status, 400)
+})
+
+t.test('an unchanged deploy looks the tag up again only while tasks are missing', async (t) => {
+  let digest = ''
+  const registry = createServer((_, response) => response.writeHead(200, { 'docker-content-digest': digest }).end('{}'))
+  await once(registry.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => registry.close().closeAllConnections())
+  const Image = `127.0.0.1:${(registry.address() as AddressInfo).port}/app:1`
+  for (const Replicas of [0, 1]) {
+    const spec = specOf(`app${Replicas}`, { Image }, { Mode: { Replicated: { Replicas } } })
+    digest = `sha256:${'0'.repeat(64)}`
+    await api.ask('POST /services/create', spec)
+    digest = `sha256:${'1'.repeat(64)}`
+    await write(`/services/${spec.Name}`, spec)
+    t.equal((await peer.services.get(spec.Name)).spec.task.image, `${Image}@sha256:${String(Replicas).repeat(64)}`)
+    await peer.services.remove(spec.Name)
+  }
 })
 
 t.test('images and volumes are listed', async (t) => {
