@@ -10,7 +10,7 @@ import { holdsCopy } from '../../model/copy-volume.js'
 import { levelOf } from '../../model/level.js'
 import { volumeNameForm } from '../../model/mount.js'
 import { inNamespace, type Sight, sees } from '../../model/namespace.js'
-import { isMidway, legIdOf, noUndoWarning, safeguardsLevel } from '../../model/restore.js'
+import { isMidway, legIdOf, noUndoWarning, safeguardsLevel, saysDiskIsFull } from '../../model/restore.js'
 import { isTerminal } from '../../model/task.js'
 import { ageText, isActive, type Spare, type Transfer, type TransferPlan } from '../../model/transfer.js'
 import { dataWords, isPath, shellName, sourceOf, unscopedData } from '../../model/volume.js'
@@ -64,7 +64,7 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
   }
   /** An upload that does not fit must not keep the disk full beside the running tasks. */
   const dropIfFull = async ({ id, kind }: Spare, error: unknown): Promise<never> => {
-    if (kind === 'upload' && messageOf(error).includes('the disk is full'))
+    if (kind === 'upload' && saysDiskIsFull(messageOf(error)))
       await world.store.submit([{ op: 'spare.drop', id, kind }], { by: 'leader' })
     throw error
   }

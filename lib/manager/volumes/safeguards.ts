@@ -33,14 +33,12 @@ export async function safeguarded(world: World, plan: TransferPlan, present: rea
       `the ${dataWords(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
     )
   if (levelOf(world.store.view().cluster) < safeguardsLevel) return plan
-  const isStaged = from.node !== to.node && fits !== 'in-place'
-  if (fits === 'everything') return { ...plan, safeguards: { isStaged, saved: present } }
-  const inPlace = `there is no room to fetch the copy first; if ${from.nodeName} is lost meanwhile, the tasks wait for it`
-  return {
-    ...plan,
-    safeguards: { isStaged, saved: [] },
-    warnings: [noUndoWarning(lack), ...(fits === 'in-place' ? [inPlace] : [])],
-  }
+  const [mayStage, maySave] = [fits === 'everything' || fits === 'no-undo', fits === 'everything' || fits === 'unstaged']
+  const fate = maySave ? 'the earlier data is put back' : 'the tasks wait for it'
+  const unstaged = `there is no room to fetch the copy before the tasks stop; if ${from.nodeName} is lost meanwhile, ${fate}`
+  const warnings = [...(maySave ? [] : [noUndoWarning(lack)]), ...(mayStage ? [] : [unstaged])]
+  const safeguards = { isStaged: mayStage && from.node !== to.node, saved: maySave ? present : [] }
+  return { ...plan, safeguards, ...(warnings.length > 0 && { warnings }) }
 }
 
 /** Undefined for an older release, and for data that cannot be walked in time. The passes then find out what is wrong. */

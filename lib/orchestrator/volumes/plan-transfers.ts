@@ -3,7 +3,7 @@
  * switch the target is the truth, and only an operator goes back. Pure.
  */
 
-import { legIdOf, warnedMs } from '../../model/restore.js'
+import { canRevert, legIdOf, warnedMs } from '../../model/restore.js'
 import { isUnderWay } from '../../model/rollout.js'
 import { isTerminal, type Task, taskId } from '../../model/task.js'
 import { isActive, isHolding, type Transfer } from '../../model/transfer.js'
@@ -63,6 +63,8 @@ function failureOf(view: View, transfer: Transfer): string | undefined {
   const removed = endsOf(transfer).find(({ node }) => view.node(node) === undefined)
   if (removed !== undefined) return `${removed.nodeName} was removed from the cluster`
   if (kind === 'copy') return absentEndOf(view, transfer)
+  // Stopped tasks do not wait for the copy's node if their earlier data can be put back.
+  if (canRevert(transfer) && view.node(to.node)?.state !== 'down') return absentEndOf(view, transfer)
   const left = kind === 'move' ? leftBehindBy(view, transfer) : undefined
   if (left !== undefined) return `the tasks have come to use the ${dataWords(left)} too; repeat the command`
   const target = view.node(to.node)

@@ -1,4 +1,4 @@
-/** Decides which safeguards of a restore fit on its target's disks. The undo copy gives way first, and then the staged copy. Pure. */
+/** Decides which safeguards of a restore fit on its target's disks. The staged copy comes before the undo copy. Pure. */
 interface Disk {
   readonly sizeBytes: number
   readonly freeBytes: number
@@ -13,7 +13,8 @@ export interface RestoreSizes {
 }
 
 export interface RestoreRoom {
-  readonly fits: 'everything' | 'no-undo' | 'in-place' | 'nothing'
+  /** `unstaged`: only the undo copy fits. `in-place`: neither copy fits. */
+  readonly fits: 'everything' | 'no-undo' | 'unstaged' | 'in-place' | 'nothing'
   /** What is lacking for all safeguards, or with `nothing` for the new data alone. */
   readonly lackingBytes: number
 }
@@ -37,5 +38,6 @@ export function roomForRestore({ parts, engineDisk, isRemote }: RestoreSizes): R
   const lackingBytes = lackingFor(stagedBytes + total('oldBytes'))
   if (lackingBytes === 0) return { fits: 'everything', lackingBytes }
   if (lackingFor(stagedBytes) === 0) return { fits: 'no-undo', lackingBytes }
+  if (lackingFor(total('oldBytes')) === 0) return { fits: 'unstaged', lackingBytes }
   return lackingFor(0) === 0 ? { fits: 'in-place', lackingBytes } : { fits: 'nothing', lackingBytes: lackingFor(0) }
 }

@@ -1,6 +1,6 @@
 /** What the nodes have to do for a transfer now, and what follows from their answers. The leader's keeper carries it out. Pure. */
 
-import { canRevert, isMidway, noUndoWarning } from '../../model/restore.js'
+import { canRevert, isMidway, noUndoWarning, saysDiskIsFull } from '../../model/restore.js'
 import { isTerminal } from '../../model/task.js'
 import { isActive, type Transfer } from '../../model/transfer.js'
 import type { Op } from '../../store/command.js'
@@ -75,7 +75,8 @@ export interface Setback {
 /** Stopped tasks do not wait for a second attempt, unless their data is being overwritten. */
 export function opsAfterSetback(transfer: Transfer, { why, isFinal, errorsInARow }: Setback): readonly Op[] {
   const { id, pass, phase, leg } = transfer
-  if (isFinal && leg === 'save' && phase === 'copying')
+  // Data that `save` cannot read would fail `write` too, after the tasks have stopped.
+  if (isFinal && leg === 'save' && phase === 'copying' && saysDiskIsFull(why))
     return [{ op: 'transfer.forgoUndo', id, pass, warning: noUndoWarning(why) }]
   // Without a way back, only another attempt can make the data whole.
   const mustGoOn = leg === 'revert' || (isMidway(transfer) && !canRevert(transfer) && !isFinal)

@@ -76,7 +76,7 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
 
   const begin = async (name: string) => cluster.apply({ op: 'transfer.begin', ...(await plan(name)) })
   const cancel = () => cluster.apply({ op: 'transfer.abandon', id: 'r', as: 'cancelled', reason: '' })
-  const fail = (isFinal: boolean) => cluster.apply(...opsAfterSetback(now(), { why: 'broken', isFinal, errorsInARow: 9 }))
+  const fail = (isFinal: boolean, why = 'broken') => cluster.apply(...opsAfterSetback(now(), { why, isFinal, errorsInARow: 9 }))
   return { cluster, tables, home, keeper, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
 }
 
@@ -169,7 +169,7 @@ t.test('without an undo copy a restore warns before it stops a task, and then go
     await begin('aa')
     if (freeMiB === 1_000) {
       playTo('copying save')
-      fail(true)
+      fail(true, 'the disk is full')
       cluster.apply({ op: 'spare.forget', id: 'r-undo' })
     }
     t.match(now().warnings, [/cannot be undone/])
@@ -184,6 +184,25 @@ t.test('without an undo copy a restore warns before it stops a task, and then go
   }
 })
 
+t.test('present data that cannot be read fails the restore before a task stops', async (t) => {
+  const { tables, now, runs, begin, playTo, fail } = shop()
+  await begin('aa')
+  playTo('copying save')
+  fail(true, '"./null" is a device')
+  t.same([now().phase, runs(), tables.volume('aa')?.awaits], ['failed', true, undefined])
+})
+
+t.test("a restore that reads from the copy's node puts the old data back when that node is lost", async (t) => {
+  const { cluster, keeper, data, now, runs, plan, playTo, work, settle } = shop()
+  cluster.apply({ op: 'transfer.begin', ...(await plan('aa')), safeguards: { isStaged: false, saved: ['aa'] } })
+  playTo('syncing write')
+  work('cut')
+  cluster.nodeState(keeper.id, 'down')
+  playTo('the end')
+  settle()
+  t.same([now().phase, data.get('aa'), runs()], ['failed', 'old aa', true])
+})
+
 t.test('a restore is done when its task waits only for other data', async (t) => {
   const { cluster, tables, home, data, now, plan, playTo } = shop()
   for (const name of ['aa', 'bb']) data.delete(name)
@@ -196,7 +215,7 @@ t.test('a restore is done when its task waits only for other data', async (t) =>
   t.match(now(), { phase: 'done', reason: 'db.1 still waits for its volume bb' })
 })
 
-t.test('as room shrinks, the undo copy gives way first and the staged copy next', async (t) => {
+t.test('as room shrinks, a restore keeps each safeguard that still fits', async (t) => {
   const fits = (
     freeMiB: number,
     oldMiB: number,
@@ -209,8 +228,8 @@ t.test('as room shrinks, the undo copy gives way first and the staged copy next'
     return roomForRestore({ parts, engineDisk, isRemote }).fits
   }
   t.same(
-    [410, 310, 110, 100].map((free) => fits(free, 100, 200)),
-    ['everything', 'no-undo', 'in-place', 'nothing'],
+    [410, 310, 210, 110, 100].map((free) => fits(free, 100, 200)),
+    ['everything', 'no-undo', 'unstaged', 'in-place', 'nothing'],
   )
   t.equal(fits(-20, 100, 10, false), 'no-undo', 'smaller data frees a full disk')
   t.equal(fits(1_000, 100, 200, true, { sizeBytes: 2, freeBytes: 0 }), 'nothing', 'a directory may have a disk of its own')

@@ -23,7 +23,7 @@ export function endLeg(draft: Draft, was: Transfer, sizeBytes: number): void {
   abandon(draft, was, outcome.phase, [outcome.reason, 'the earlier data is back in place'].filter(Boolean).join('; '))
 }
 
-/** Goes on without an undo copy. Data that cannot be copied may be the very reason for the restore. */
+/** Goes on without an undo copy, for which the disk has no room. */
 export function forgoUndo(draft: Draft, was: Transfer, warning: string): void {
   if (was.safeguards === undefined || was.leg !== 'save') return
   dropCopy(draft, was, 'save')
