@@ -37,7 +37,7 @@ t.test('after any edits, a pass makes the trees equal, and so does an archive', 
         receiver = new Receiver([`${dir}/to`])
         picture = await Picture.of(receiver.inventory())
       }
-      await pass(receiver, send([`${dir}/from`], picture))
+      await pass(receiver, send([`${dir}/from`], picture, { withExtents: seed % 2 === 0 }))
       t.strictSame(stateOf(`${dir}/to`), stateOf(`${dir}/from`), `seed ${seed}`)
     }
     await imported(`${dir}/again`, await archiveOf(`${dir}/from`))
@@ -54,6 +54,23 @@ t.test('a change of the same size and time is found, and only its block is sent'
     t.equal(await pass(receiver, send([`${dir}/from`], picture)), expected)
   }
   t.ok(fs.readFileSync(`${dir}/to/f`).equals(content))
+})
+
+t.test('files shrink before others grow, and a file that grows again meanwhile arrives whole', async (t) => {
+  const long = 'x'.repeat(300_000)
+  const dir = t.testdir({ from: { a: long, b: 'x', c: 'y' }, to: { a: '', b: long, c: long } })
+  const receiver = new Receiver([`${dir}/to`])
+  function* watched(picture: Picture) {
+    for (const change of send([`${dir}/from`], picture, { withExtents: true })) {
+      if (change.type === 'entry' && change.entry.path === '0/a') {
+        t.equal(fs.statSync(`${dir}/to/b`).size, 1)
+        fs.writeFileSync(`${dir}/from/b`, long)
+      }
+      yield change
+    }
+  }
+  for await (const _ of receiver.receive(watched(await Picture.of(receiver.inventory()))));
+  t.strictSame(stateOf(`${dir}/to`), stateOf(`${dir}/from`))
 })
 
 t.test("tar's sparse files keep their holes", async (t) => {

@@ -94,6 +94,17 @@ export class Picture {
     return this.#known.keys()
   }
 
+  /** Cuts a file down to its new size, ahead of its turn in the pass. */
+  shorten({ path, type, sizeBytes }: Entry): readonly Change[] {
+    const was = this.#known.get(path)
+    if (type !== 'file' || was === undefined || was.entry.sizeBytes <= sizeBytes) return []
+    const [entry, { digests, pass }] = [{ ...was.entry, sizeBytes }, was]
+    // No block has the empty digest, so a block that has lost bytes is sent again.
+    for (const index of digests.keys()) if ((index + 1) * mirrorBlockBytes > sizeBytes) digests.set(index, '')
+    this.#known.set(path, { entry, digests, pass })
+    return [{ type: 'entry', entry }]
+  }
+
   remove(path: string): Change {
     this.#known.delete(path)
     return { type: 'remove', path }

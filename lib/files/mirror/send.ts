@@ -29,9 +29,11 @@ export function* send(roots: readonly string[], picture: Picture, options: SendO
   if (!roots.every((root) => existsSync(root))) throw new Refusal('the data is missing')
   let totalBytes = 0
   const obsolete = new Set(isEarly ? picture.paths() : [])
+  const cuts: Change[] = []
   for (const { entry, usedBytes } of isEarly || withExtents ? walk(roots, grafts) : []) {
     totalBytes += usedBytes
     obsolete.delete(entry.path)
+    cuts.push(...picture.shorten(entry))
   }
   const settledBeforeMs = Date.now() - coarseMs
   const isTruthful =
@@ -43,9 +45,10 @@ export function* send(roots: readonly string[], picture: Picture, options: SendO
     reportAtMs = performance.now() + progressEveryMs
     return [{ type: 'progress', doneBytes: Math.round(doneBytes + moreBytes), totalBytes }]
   }
-  // The receiver checks its room at the first progress. Removals come next, so that old and new files need not fit together.
+  // The receiver checks its room at the first progress. Removals and cuts follow, so old and new files need not fit together.
   yield* progress(0)
   for (const path of obsolete) yield picture.remove(path)
+  yield* cuts
   for (const found of walk(roots, grafts)) {
     const { stats, usedBytes } = found
     const mask = attributes?.masks.get(found.entry.path)
