@@ -81,10 +81,15 @@ export interface DataCalls {
   ]
   /** Walks all files of the places. From level 6. */
   surveyData: [Pick<Work, 'places'>, DataSurvey]
+  /** Reads all of a copy, and answers why it does not match its checksum, or null. From level 6. */
+  checkCopy: [Pick<Work, 'places'>, string | null]
   /** Lets the holder of the offer read this pass. */
   offerPass: [Work & { readonly pass: number; readonly stillness: Stillness }, DataOffer]
-  /** Begins the pass when the earlier ones have ended, if the leader then confirms it. */
-  startPass: [Work & { readonly pass: number; readonly from: DataOffer; readonly bytesMax?: number | undefined }, null]
+  /** Begins the pass when the earlier ones have ended, if the leader then confirms it. `seals` adds a checksum to a copy. */
+  startPass: [
+    Work & { readonly pass: number; readonly from: DataOffer; readonly bytesMax?: number | undefined; readonly seals?: boolean },
+    null,
+  ]
   /** Waits up to a second for the end of the pass. */
   readPass: [{ readonly id: string; readonly pass: number }, PassReport]
   /** Reading the offer gives the inventory, and writing it takes the changes. */

@@ -6,6 +6,7 @@ import { maskOf } from '../../lib/files/mirror/attributes.js'
 import { mirrorBlockBytes, Refusal } from '../../lib/files/mirror/changes.js'
 import { Picture } from '../../lib/files/mirror/picture.js'
 import { Receiver } from '../../lib/files/mirror/receiver.js'
+import { checkSeals, writeSeals } from '../../lib/files/mirror/seal.js'
 import { send } from '../../lib/files/mirror/send.js'
 import { walk } from '../../lib/files/mirror/walk.js'
 import { archiveEnd, headerOf, type TarEntry } from '../../lib/files/tar.js'
@@ -134,4 +135,16 @@ t.test('nobody gains a right when an ACL is left out', async (t) => {
     ['user::rwx,group::r-x,other::r-x,default:user:33:---,default:group::---', 0o2755, 0o2755],
   ] as const
   for (const [acl, mode, kept] of table) t.equal(mode & maskOf(acl), kept, acl)
+})
+
+t.test('a sealed copy is refused after a file has changed, vanished or got another name', async (t) => {
+  const damages = [fs.rmSync, (at: string) => fs.writeFileSync(at, 'rowz'), (at: string) => fs.renameSync(at, `${at}2`)]
+  for (const damage of damages) {
+    const dir = t.testdir({ 0: { a: 'other' }, 1: { d: { a: 'rows' } }, unsealed: {} })
+    writeSeals([`${dir}/0`, `${dir}/1`])
+    checkSeals([`${dir}/1`, `${dir}/unsealed`])
+    damage(`${dir}/1/d/a`)
+    checkSeals([`${dir}/0`])
+    t.throws(() => checkSeals([`${dir}/1`]), /damaged/)
+  }
 })

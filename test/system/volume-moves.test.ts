@@ -98,6 +98,14 @@ t.test('an import takes the output of a program that ends at once, and reports a
   for (const { id } of (await volumes.copies()).items) await volumes.discard(id)
 })
 
+t.test('a copy that was damaged on its node is not restored', async (t) => {
+  const { id } = await volumes.copy('small', wait)
+  sh('printf smell > 0/f', pathOf(far, `skein-copy-${id}`))
+  await t.rejects(volumes.restore('small', { force: true, wait: true }), new RegExp(`the copy ${id} on w .* damaged`))
+  t.equal(sh('cat f', pathOf(near, 'small')), 'small')
+  await volumes.discard(id)
+})
+
 const needsAcls = { skip: !existsSync('/usr/bin/setfacl') && 'setfacl is not installed' }
 
 t.test("a move takes the image's VOLUME inside a mount along, and names the ACLs that it leaves out", needsAcls, async (t) => {

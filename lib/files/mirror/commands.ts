@@ -10,6 +10,8 @@ export type MoverCommand =
   | { readonly type: 'look' }
   /** Answers with JSON: the space that each root takes, and the room on the disks. */
   | { readonly type: 'survey' }
+  /** Writes the checksums of a finished copy, or compares the copy with them. */
+  | { readonly type: 'seal' | 'check' }
   /** Deletes the roots. */
   | { readonly type: 'clear' }
   | { readonly type: 'list' }

@@ -12,6 +12,7 @@ import { commandBytes, type MoverCommand, type RootLook } from './commands.js'
 import { removeTree, survey } from './disk.js'
 import { Picture } from './picture.js'
 import { Receiver } from './receiver.js'
+import { checkSeals, writeSeals } from './seal.js'
 import { send } from './send.js'
 import { walk } from './walk.js'
 
@@ -70,6 +71,8 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): A
   if (command.type === 'learn') picture = await Picture.of(input)
   if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(lookAt))) }
   if (command.type === 'survey') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(survey(roots, grafts))) }
+  if (command.type === 'seal') writeSeals(roots)
+  if (command.type === 'check') checkSeals(roots)
   if (command.type === 'clear') {
     // The walk refuses a root with another file system in it.
     for (const _found of walk(roots));

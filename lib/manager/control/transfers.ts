@@ -28,6 +28,7 @@ import { presentSpares } from '../disks/present-spares.js'
 import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from '../volumes/begin.js'
 import { bytesLeftIn, placesOf } from '../volumes/places.js'
 import { restorePlan } from '../volumes/restore-plan.js'
+import { damageOf } from '../volumes/safeguards.js'
 import { destinationOf, seenPlaces } from '../volumes/seen-data.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
@@ -199,6 +200,9 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
       const fault = spare === undefined ? await faultOfData(world, [name], node, false) : undefined
       if (place === undefined || fault !== undefined)
         throw refusal(fault ?? `the ${dataWords(name)} lies in another directory of the copy; export that`)
+      const damage = spare && (await damageOf(world, spare, [place], context.signal))
+      if (damage !== undefined && copy === 'newest') throw refusal(`${damage}; to export what is left, name it with --copy`)
+      if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
       const [id, stillness] = [randomUUID(), spare === undefined && !live ? 'stopped' : 'running'] as const
       const { places, warnings } = await seenPlaces(world, { node, names: [name] }, [place], context.signal)
       for (const text of warnings) yield frameOf({ type: 'warning', text })

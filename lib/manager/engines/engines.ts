@@ -93,6 +93,7 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
     engineDisk: room,
     stranger: v.exactOptional(v.pipe(words, v.maxLength(256))),
   }),
+  checkCopy: v.nullable(sentence),
   offerPass: offerSchema,
   startPass: v.null(),
   readPass: v.object({

@@ -16,7 +16,8 @@ import { copiesDisplacedBy } from '../../store/nouns/transfer/queries.js'
 import type { Store } from '../../store/store.js'
 import type { Engines } from '../engines/engines.js'
 import { faultOfData } from './begin.js'
-import { bytesLeftIn, routeOf } from './places.js'
+import { bytesLeftIn, originOf, routeOf } from './places.js'
+import { damageOf } from './safeguards.js'
 import { fetchWithinMs, seenPlaces } from './seen-data.js'
 import { mayBeSame } from './verdict.js'
 
@@ -38,11 +39,17 @@ export async function submitAll({ store }: PassWorld, ops: readonly Op[], signal
   await store.submit(ops, { by: 'leader', signal })
 }
 
-/** Runs a copy's `before`, or lets the target fetch the images while the tasks still run. */
+/** Runs a copy's `before`, checks a restore's copy, or lets the target fetch the images while the tasks still run. */
 export async function prepare(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, names, to } = transfer
   const view = world.store.view()
   for (const task of kind === 'copy' ? tasksToPrepare(view, transfer) : []) await runBefore(world, { ...transfer, task }, signal)
+  const spare = kind === 'restore' ? view.spare(transfer.spare ?? '') : undefined
+  const damage = spare && (await damageOf(world, spare, originOf(transfer), signal))
+  if (damage !== undefined)
+    throw new Hopeless(
+      `${damage}; nothing has changed, so choose another with --copy, or export this one and import what is left`,
+    )
   const slots = kind === 'move' ? followersOf(view, names) : []
   for (const slot of new Map(slots.map((each) => [each.service, each])).values()) {
     const spec = view.spec(slot.service, slot.specVersion)?.task
@@ -97,7 +104,14 @@ export async function runPass(
   const offer = await engines.ask(from.node, 'offerPass', { id, pass, places: sent.places, stillness }, askWithinMs, signal)
   if (offer.node !== from.node) throw new Hopeless(`${from.nodeName} offers another node's data`)
   const bytesMax = kind === 'copy' ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
-  await engines.ask(to.node, 'startPass', { id, pass, places: received.places, from: offer, bytesMax }, askWithinMs, signal)
+  const seals = phase === 'syncing' && transfer.keep !== undefined
+  await engines.ask(
+    to.node,
+    'startPass',
+    { id, pass, places: received.places, from: offer, bytesMax, seals },
+    askWithinMs,
+    signal,
+  )
   for (;;) {
     const { doneBytes, totalBytes, changedBytes, warning, failure } = await engines.ask(
       to.node,

@@ -1,11 +1,15 @@
 /** Checks a restore's copy and its target's room before anything stops, and chooses the safeguards. It changes nothing. */
+
+import { timerMaxMs } from '../../base/clock.js'
 import { memory } from '../../base/size-text.js'
 import type { DataPlace, DataSurvey } from '../../drivers/engine-data.js'
 import { levelOf, softwareOf } from '../../model/level.js'
+import type { Node } from '../../model/node.js'
 import { noUndoWarning, safeguardsLevel } from '../../model/restore.js'
-import type { TransferPlan } from '../../model/transfer.js'
+import type { Spare, TransferPlan } from '../../model/transfer.js'
 import { dataWords, shellName } from '../../model/volume.js'
 import { type RestoreRoom, roomForRestore } from '../../orchestrator/volumes/restore-room.js'
+import { nodeOfSpare } from '../../store/nouns/transfer/queries.js'
 import { lookWithinMs, refusal, type World } from './begin.js'
 import { originOf } from './places.js'
 import { seenPlaces } from './seen-data.js'
@@ -41,6 +45,23 @@ export async function safeguarded(world: World, plan: TransferPlan, present: rea
   return { ...plan, safeguards, ...(warnings.length > 0 && { warnings }) }
 }
 
+/** Why a copy is not as it was taken. This reads all of its places. Copies that expire have no checksum. */
+export async function damageOf(
+  { store, engines }: World,
+  spare: Spare,
+  places: readonly DataPlace[],
+  signal?: AbortSignal,
+): Promise<string | undefined> {
+  const node = nodeOfSpare(store.view(), spare)
+  if (spare.expiresAtMs !== undefined || !canCheck(node)) return undefined
+  const why = await engines.ask(node.id, 'checkCopy', { places }, timerMaxMs, signal)
+  return why === null ? undefined : `the copy ${spare.id} on ${node.name} fails its check: ${why}`
+}
+
+function canCheck(node: Node | undefined): node is Node {
+  return node !== undefined && (softwareOf(node)?.level ?? 1) >= safeguardsLevel
+}
+
 /** Undefined for an older release, and for data that cannot be walked in time. The passes then find out what is wrong. */
 async function survey(
   world: World,
@@ -48,8 +69,7 @@ async function survey(
   { names }: TransferPlan,
   given: readonly DataPlace[],
 ): Promise<DataSurvey | undefined> {
-  const node = world.store.view().node(id)
-  if (node === undefined || (softwareOf(node)?.level ?? 1) < safeguardsLevel) return undefined
+  if (!canCheck(world.store.view().node(id))) return undefined
   const ask = async (overdue: AbortSignal): Promise<DataSurvey> => {
     const { places } = await seenPlaces(world, { node: id, names }, given, overdue)
     return await world.engines.ask(id, 'surveyData', { places }, lookWithinMs, overdue)

@@ -59,6 +59,7 @@ export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, con
       const disk = { sizeBytes: 1e9, freeBytes: host.isFull ? 0 : 1e8 }
       return { places: places.map(({ source }) => (engine.data.has(source) ? { usedBytes: 1e6, disk } : null)), engineDisk: disk }
     },
+    checkCopy: async () => null,
     offerPass: async ({ places: [place] }) => {
       const [ticket, { peer }] = [String(world.serial()), host]
       offered.set(ticket, () => (host.peer === peer ? place?.source : undefined))

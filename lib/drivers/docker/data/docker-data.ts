@@ -1,6 +1,6 @@
 /** Answers the leader's calls about moving and copying data. Loaded on first use. */
 
-import { changesIn } from '../../../files/mirror/changes.js'
+import { changesIn, Refusal } from '../../../files/mirror/changes.js'
 import type { RootLook } from '../../../files/mirror/commands.js'
 import { copyVolumeOf, noteVolumeOf } from '../../../model/copy-volume.js'
 import { isWithin } from '../../../model/transfer.js'
@@ -29,6 +29,7 @@ export class DockerData {
   readonly calls: Calls = {
     lookAtData: ({ places }, signal) => this.#look(places, signal),
     surveyData: ({ places }, signal) => this.#survey(places, signal),
+    checkCopy: ({ places }, signal) => this.#check(places, signal),
     offerPass: async ({ id, places, pass, stillness }) => {
       const session = this.#session(`${id} out`, () => new Outgoing(this.#world, places))
       session.allow(pass, stillness)
@@ -90,6 +91,17 @@ export class DockerData {
     return { ...found, engineDisk, ...(stranger && { stranger: nameOf(stranger) }) }
   }
 
+  async #check(places: readonly DataPlace[], signal: AbortSignal): Promise<string | null> {
+    try {
+      await requireVolumes(this.#world.engine, places)
+      await this.#once('check', places, signal)
+      return null
+    } catch (error) {
+      if (error instanceof Refusal) return error.message
+      throw error
+    }
+  }
+
   async #discard({ id, places, onlyOwn }: DataCalls['discardData'][0], signal: AbortSignal): Promise<null> {
     const { engine, host } = this.#world
     await this.close(`${id} `)
@@ -105,8 +117,17 @@ export class DockerData {
     return null
   }
 
-  async #once(type: 'look' | 'survey' | 'clear', places: readonly DataPlace[], signal: AbortSignal): Promise<Buffer | undefined> {
-    const session = new Session(this.#world, places, type === 'survey' ? 'read' : 'write', async () => undefined)
+  async #once(
+    type: 'look' | 'survey' | 'check' | 'clear',
+    places: readonly DataPlace[],
+    signal: AbortSignal,
+  ): Promise<Buffer | undefined> {
+    const session = new Session(
+      this.#world,
+      places,
+      type === 'survey' || type === 'check' ? 'read' : 'write',
+      async () => undefined,
+    )
     try {
       let answer: Buffer | undefined
       for await (const change of changesIn(session.run({ type }, signal))) if (change.type === 'data') answer = change.bytes

@@ -43,7 +43,7 @@ export class Incoming extends Session {
     return this.#passes.get(pass) ?? this.#current
   }
 
-  async #pass({ id, pass, from, bytesMax }: Order): Promise<Partial<PassReport>> {
+  async #pass({ id, pass, from, bytesMax, seals }: Order): Promise<Partial<PassReport>> {
     const { host, engine } = this.world
     if (!(await host.confirm(id, pass, this.ended))) return { failure: { why: 'the pass is no longer wanted', isFinal: false } }
     const [user] = (await containersAt(engine, this.places, 'any')).filter((each) => !nameOf(each).startsWith('skein-mover-'))
@@ -67,6 +67,8 @@ export class Incoming extends Session {
       this.#current = { doneBytes: change.totalBytes, totalBytes: change.totalBytes }
       outcome.changedBytes = change.changedBytes
     }
+    // The sender has resumed its tasks by now.
+    if (seals) for await (const _ of changesIn(this.run({ type: 'seal' })));
     return outcome
   }
 }
