@@ -153,7 +153,8 @@ function unboundOps(view: View, task: Task, node: Node, imagePaths: readonly str
   if (!hasMoved && !(isNewVersion && task.slot === 1)) return []
   const left = view.node(last?.node ?? '')?.name ?? 'a removed node'
   const fate = hasMoved ? `stayed on ${left} when the task moved to ${node.name}` : undefined
-  const detail = isHeld ? innerWords(imagePaths, service.spec.task.mounts) : unboundWords(imagePaths, fate)
+  const inner = innerWords(imagePaths, service.spec.task.mounts)
+  const detail = isHeld ? inner && inner + hiddenWords(view, task, service.createdAtMs) : unboundWords(imagePaths, fate)
   if (detail === undefined) return []
   return [
     {
@@ -169,4 +170,13 @@ function unboundOps(view: View, task: Task, node: Node, imagePaths: readonly str
       ],
     },
   ]
+}
+
+/** A restore that came before the service knew no image, and so wrote everything into the mount around the VOLUME. */
+function hiddenWords(view: View, task: Task, createdAtMs: number): string {
+  const restores = [...view.transfers()].filter(({ kind, startedAtMs }) => kind === 'restore' && startedAtMs < createdAtMs)
+  const name = boundVolumesOfTask(view, task).find((each) => restores.some(({ names }) => names.includes(each)))
+  return name === undefined
+    ? ''
+    : `. It hides what was restored there before this deploy; repeat the restore or import of the ${dataWords(name)} with --force`
 }

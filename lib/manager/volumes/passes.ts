@@ -14,11 +14,12 @@ import { followersOf } from '../../orchestrator/volumes/targets.js'
 import type { Op } from '../../store/command.js'
 import { copiesDisplacedBy } from '../../store/nouns/transfer/queries.js'
 import type { Store } from '../../store/store.js'
+import type { View } from '../../store/view.js'
 import type { Engines } from '../engines/engines.js'
 import { faultOfData } from './begin.js'
 import { bytesLeftIn, originOf, routeOf } from './places.js'
 import { damageOf } from './safeguards.js'
-import { fetchWithinMs, seenPlaces } from './seen-data.js'
+import { fetchWithinMs, seenPlaces, sparingUncopied } from './seen-data.js'
 import { mayBeSame } from './verdict.js'
 
 export interface PassWorld {
@@ -100,7 +101,10 @@ export async function runPass(
   const stillness =
     phase !== 'syncing' || (kind === 'restore' && leg !== 'save') ? 'running' : kind === 'copy' ? 'paused' : 'stopped'
   const sent = await seenPlaces(world, { ...from, names }, route.sent, signal)
-  const received = await seenPlaces(world, { ...to, names }, route.received, signal)
+  const seen = await seenPlaces(world, { ...to, names, isWritten: true }, route.received, signal)
+  const received = mayLackInner(store.view(), transfer)
+    ? await sparingUncopied(world, seen, { ...from, places: route.sent }, signal)
+    : seen
   const offer = await engines.ask(from.node, 'offerPass', { id, pass, places: sent.places, stillness }, askWithinMs, signal)
   if (offer.node !== from.node) throw new Hopeless(`${from.nodeName} offers another node's data`)
   const bytesMax = kind === 'copy' ? bytesLeftIn(store.view(), namespace, copiesDisplacedBy(store.view(), transfer)) : undefined
@@ -139,6 +143,12 @@ export async function runPass(
     )
     return { changedBytes, totalBytes }
   }
+}
+
+/** A copy that was taken at level 6 records its `keep`. */
+function mayLackInner(view: View, { kind, leg, spare = '' }: Transfer): boolean {
+  const { keep, isUndo } = view.spare(spare) ?? {}
+  return kind === 'restore' && leg !== 'revert' && keep === undefined && !isUndo
 }
 
 async function warnOf(world: PassWorld, id: string, texts: readonly string[], signal: AbortSignal): Promise<void> {

@@ -9,7 +9,7 @@ import type { ResolvedServiceSpec } from '../../model/service.js'
 import { taskId } from '../../model/task.js'
 import { dataOf, imagePathsOf, mountAround, sourceOf, unboundWords } from '../../model/volume.js'
 import { followersOf } from '../../orchestrator/volumes/targets.js'
-import { homeOf } from '../../store/nouns/volume/queries.js'
+import { homeOf, lastRunOf, type SlotRef } from '../../store/nouns/volume/queries.js'
 import type { ControlWorld } from '../control/world.js'
 
 type World = Pick<ControlWorld, 'store' | 'engines'>
@@ -28,30 +28,88 @@ export interface ImageUser {
   readonly declared: readonly string[]
 }
 
+/** One end of a pass. */
+interface End {
+  readonly node: string
+  readonly names: readonly string[]
+  readonly isWritten?: boolean
+}
+
 export const fetchWithinMs = 3_600_000
 /** A look starts a container. */
 const lookWithinMs = 90_000
 
 /** The places on a node, with the images' volumes inside them. The places of a spare copy hold everything themselves. */
 export async function seenPlaces(
-  { store, engines }: World,
-  { node, names }: { readonly node: string; readonly names: readonly string[] },
+  world: World,
+  end: End,
   places: readonly DataPlace[],
   signal?: AbortSignal,
 ): Promise<SeenPlaces> {
-  const view = store.view()
+  const view = world.store.view()
   const users: ImageUser[] = []
-  for (const slot of places.some(({ part }) => part === undefined) ? followersOf(view, names) : []) {
+  for (const slot of places.some(({ part }) => part === undefined) ? followersOf(view, end.names) : []) {
     const spec = view.spec(slot.service, slot.specVersion)
-    if (spec?.task.image === undefined || view.service(slot.service)?.imageVolumesVersion === undefined) continue
-    const question = { task: taskId({ ...slot, generation: 0 }), spec: spec.task, withVolumes: true } as const
+    if (spec?.task.image === undefined) continue
     const known = users.find(({ service }) => service === slot.service)?.declared
-    const declared = known ?? (await engines.ask(node, 'fetchImage', question, fetchWithinMs, signal))
+    const declared = known ?? (await declaredBy(world, end, slot, spec, signal))
     if (declared === null)
       return { places, warnings: [`${spec.name}: the image's VOLUME is left out until its node is upgraded`] }
     users.push({ ...slot, spec, declared })
   }
   return withInnerVolumes(places, users)
+}
+
+/** The VOLUME paths of the slot's image. Without the image, the node's volumes tell them. Null if the node cannot copy them. */
+async function declaredBy(
+  { store, engines }: World,
+  { node, isWritten }: End,
+  slot: SlotRef,
+  spec: ResolvedServiceSpec,
+  signal: AbortSignal | undefined,
+): Promise<readonly string[] | null> {
+  // The leader learns of an image's VOLUME from the first task.
+  const hasSome = store.view().service(slot.service)?.imageVolumesVersion !== undefined
+  if (!hasSome && lastRunOf(store.view(), slot.service, slot.slot) !== undefined) return []
+  const present = async (): Promise<readonly string[]> => {
+    const volumes = await engines.ask(node, 'listSlotVolumes', {}, lookWithinMs, signal)
+    return volumes.flatMap(({ service, path }) => (service === slot.service && path) || [])
+  }
+  if (!hasSome && !isWritten) return await present()
+  try {
+    const question = { task: taskId({ ...slot, generation: 0 }), spec: spec.task, withVolumes: true } as const
+    return (await engines.ask(node, 'fetchImage', question, fetchWithinMs, signal)) ?? (hasSome ? null : [])
+  } catch (error) {
+    const paths = await present()
+    // The VOLUME would hide what is written.
+    if (hasSome && isWritten && paths.length === 0) throw error
+    return paths
+  }
+}
+
+/**
+ * Copies and exports of 0.5.0 have an empty directory in the place of an image's VOLUME. Their restore leaves that VOLUME alone.
+ * @param copy The places of the new data, in the order of `seen.places`.
+ */
+export async function sparingUncopied(
+  { engines }: World,
+  seen: SeenPlaces,
+  copy: { readonly node: string; readonly places: readonly DataPlace[] },
+  signal?: AbortSignal,
+): Promise<SeenPlaces> {
+  const all = copy.places.flatMap(({ source, part }, at) =>
+    (seen.places[at]?.inner ?? []).map((inner) => ({ inner, place: { source, folder: `${part}/${inner.below}` } })),
+  )
+  if (all.length === 0) return seen
+  const looks = await engines.ask(copy.node, 'lookAtData', { places: all.map(({ place }) => place) }, lookWithinMs, signal)
+  const spared = all.flatMap(({ inner }, at) => (looks[at]?.state === 'data' ? [] : inner))
+  return {
+    places: seen.places.map(({ inner = [], ...place }) => ({ ...place, inner: inner.filter((each) => !spared.includes(each)) })),
+    warnings: [
+      ...seen.warnings,
+      ...spared.map(({ path }) => `the image's VOLUME ${path} is unchanged, because the new data has no files for it`),
+    ],
+  }
 }
 
 /** A VOLUME is left out if no bound data lies around it, or if several slots see different data at its path. Pure. */
