@@ -82,7 +82,12 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       return sizeBytes
     },
     async import(name, archive, o = {}) {
-      refuseUnknown('volumes.import', o, ['to', 'force', 'wait', 'outsideLinks', 'onProgress', 'onBytes'], sharedOptions)
+      refuseUnknown(
+        'volumes.import',
+        o,
+        ['to', 'force', 'wait', 'outsideLinks', 'onProgress', 'onBytes', 'onWarning'],
+        sharedOptions,
+      )
       const step = { deadlineMs: stepMs, ...signalOf(o) }
       const destination = { name, force: o.force ?? false, ...(o.to && { to: o.to }) }
       const id = await call('volumes.upload', destination, step)
@@ -90,6 +95,7 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       const changes = changesOfTar(await unzipped(archive, o.onBytes), picture, {
         allowsOutsideLinks: o.outsideLinks ?? false,
         destination: picture.destination ?? { isSent: isCopyPath(name) },
+        onWarning: o.onWarning,
       })
       let offset = 0
       try {

@@ -92,6 +92,8 @@ export interface ImportCall extends Omit<RestoreCall, 'wait'> {
   readonly outsideLinks?: boolean | undefined
   /** Called with the bytes of the archive that have been read. */
   readonly onBytes?: ((doneBytes: number) => void) | undefined
+  /** Called with what the archive holds and the import leaves out, such as ACLs. */
+  readonly onWarning?: ((text: string) => void) | undefined
 }
 
 export interface ExportCall extends Pick<TransferCall, 'signal' | 'onProgress'> {

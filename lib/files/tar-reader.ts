@@ -1,11 +1,14 @@
 /** Reads a tar archive as it arrives, in constant memory. @see POSIX.1-2001, the pax interchange format; GNU tar's long names */
 import { SkeinError } from '../base/errors.js'
 import { blockBytes, type TarEntry, typeFlags } from './tar.js'
+import { maskOfRecord } from './tar-attributes.js'
 
 export interface ReadEntry extends Required<Omit<TarEntry, 'type' | 'more'>> {
   /** `other` is a device, a pipe, a sparse file or an unknown type. */
   readonly type: TarEntry['type'] | 'other'
   readonly isPipe?: boolean
+  /** Set if the entry has an ACL or extended attributes: the bits of its mode that are safe without them. */
+  readonly mask?: number
   /** Of a sparse file in GNU's old format or its format 1.0. `content` and `sizeBytes` are those of the extents alone. */
   readonly sparse?: Sparse
   /** Valid until the next entry is asked for. What is not read is skipped. */
@@ -73,6 +76,7 @@ function entryOf(block: Buffer, flag: string, extended: ReadonlyMap<string, stri
     path: path.endsWith('/') ? path.slice(0, -1) : path,
     type: (!sparseKeys.some((key) => extended.has(key)) && types.get(flag)) || 'other',
     ...(flag === typeFlags.pipe && { isPipe: true }),
+    ...(extended.has('mask') && { mask: Number(extended.get('mask')) }),
     link: extended.get('linkpath') ?? text(157, 100),
     mode: number('mode', 100, 8) & 0o7777,
     uid: number('uid', 108, 8),
@@ -145,6 +149,8 @@ function extend(extended: Map<string, string>, flag: string, text: string): void
     const [, key = '', value] = /^\d+ ([^=]*)=(.*)\n$/s.exec(text.slice(at, at + Math.max(0, length))) ?? []
     if (value === undefined) throw damaged('an extended header is malformed')
     if (usedKeys.has(key)) extended.set(key, value)
+    const mask = maskOfRecord(key, value)
+    if (mask !== undefined) extended.set('mask', String(mask & Number(extended.get('mask') ?? mask)))
     at += length
   }
 }

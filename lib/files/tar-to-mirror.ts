@@ -1,5 +1,6 @@
 /** Reads a tar archive as one pass of a mirror, and refuses what leads outside the archive's directory. */
 import { laidOut, seenPathOf } from './import-layout.js'
+import { attributesWarning } from './mirror/attributes.js'
 import {
   type Change,
   type Destination,
@@ -22,6 +23,7 @@ const pathBytesMax = 4_000
 interface ImportRules {
   readonly allowsOutsideLinks: boolean
   readonly destination?: Destination
+  readonly onWarning?: ((text: string) => void) | undefined
 }
 
 /** For a directory that an archive has files in, but no entry for. */
@@ -31,7 +33,7 @@ const unlisted = { mode: 0o755, uid: 0, gid: 0 }
 export async function* changesOfTar(
   archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   picture: Picture,
-  { allowsOutsideLinks, destination = { isSent: false } }: ImportRules,
+  { allowsOutsideLinks, destination = { isSent: false }, onWarning }: ImportRules,
 ): AsyncGenerator<Change> {
   const seenPath = seenPathOf(destination)
   const directories = new Set<string>()
@@ -45,9 +47,11 @@ export async function* changesOfTar(
     const { mode, uid, gid } = (isAtOrBelow(path, seenPath) && destination.top) || unlisted
     yield* picture.enter({ ...of, path, type: 'directory', mode, uid, gid, sizeBytes: 0, link: '', isSparse: false })
   }
+  const withAttributes: string[] = []
   let [totalBytes, hasFiles] = [0, false]
   for await (const { entry, read } of laidOut(itemsOf(archive), destination)) {
     const { path, type, link } = entry
+    if (read.mask !== undefined) withAttributes.push(path)
     hasFiles ||= isAtOrBelow(path, seenPath) && (path !== seenPath || type === 'file')
     yield* parents(parentOf(path), entry)
     if (type !== 'directory' && (path === '0' || directories.has(path)))
@@ -70,6 +74,8 @@ export async function* changesOfTar(
     const [path, link] = [shownPath(outside[0]), shownPath(outside[1])]
     throw new Refusal(`the link ${path} leads outside its directory, to ${link}; remove it, or accept it with --outside-links`)
   }
+  const warning = attributesWarning(withAttributes)
+  if (warning !== undefined) onWarning?.(warning)
   yield* picture.end(totalBytes)
 }
 
@@ -77,14 +83,14 @@ async function* itemsOf(archive: AsyncIterable<Uint8Array> | Iterable<Uint8Array
   for await (const read of readTar(verified(archive))) yield { entry: entryOf(read), read }
 }
 
-function entryOf({ path, type, link, mode, uid, gid, modifiedMs, sizeBytes, sparse, isPipe }: ReadEntry): Entry {
+function entryOf({ path, type, link, mode, mask = mode, uid, gid, modifiedMs, sizeBytes, sparse, isPipe }: ReadEntry): Entry {
   const inside = insidePath(path)
   const own = isPipe ? 'pipe' : sparse === undefined ? type : 'file'
   if (own === 'other') throw new Refusal(`${shownPath(inside)} is a device or of an unknown type; leave it out of the archive`)
   return {
     path: inside,
     type: own,
-    mode,
+    mode: mode & mask,
     uid,
     gid,
     modifiedUs: Math.round(modifiedMs * 1000),

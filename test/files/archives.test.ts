@@ -59,3 +59,26 @@ t.test('plain archives and exports of sent files arrive where the tasks look', a
   t.equal(await laidOut(sent, false), '0 0/a 0/b=0/a')
   await t.rejects(imported(`${dir}/to`, plain, { isSent: true, top: { ...top, holds: 'one-file' } }), /a single file/)
 })
+
+t.test("an archive's ACLs are named, and their mask does not become the group's rights", async (t) => {
+  const binary = ['02000000', '01000600ffffffff', '0200060021000000', '04000400ffffffff', '10000600ffffffff'].join('')
+  for (const [key, value, mode] of [
+    ['acl.access', 'user::rw-\nuser:www:rw-\ngroup::---\nmask::rw-\nother::---\n', 0o600],
+    ['xattr.system.posix_acl_access', Buffer.from(binary, 'hex').toString('latin1'), 0o640],
+    ['xattr.user.origin', 'web', 0o660],
+  ] as const) {
+    const header = headerOf({
+      path: 'f',
+      type: 'file',
+      mode: 0o660,
+      sizeBytes: 0,
+      modifiedMs: 0,
+      more: { [`SCHILY.${key}`]: value },
+    })
+    const seen: unknown[] = []
+    const rules = { allowsOutsideLinks: false, onWarning: (text: string) => seen.push(text) }
+    for await (const change of changesOfTar([header, archiveEnd], new Picture(), rules))
+      if (change.type === 'entry' && change.entry.type === 'file') seen.push(change.entry.mode)
+    t.match(seen, [mode, '"./f" are not kept'])
+  }
+})

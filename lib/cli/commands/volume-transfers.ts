@@ -151,7 +151,7 @@ async function importArchive(
   const archive =
     handle?.createReadStream({ highWaterMark: 1024 * 1024 }) ?? (input?.items as AsyncIterable<Uint8Array> | undefined) ?? []
   try {
-    return await follow(session, {}, (volumes, _o, { onProgress, onBytes }) =>
+    return await follow(session, {}, (volumes, _o, { onProgress, onBytes, onWarning }) =>
       volumes.import(name, archive, {
         ...session.call,
         ...(to && { to }),
@@ -160,6 +160,7 @@ async function importArchive(
         outsideLinks,
         onProgress,
         onBytes,
+        onWarning,
       }),
     )
   } finally {

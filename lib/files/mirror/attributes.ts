@@ -29,13 +29,14 @@ export async function findAttributes(tops: Iterable<readonly [path: string, real
     if (path === undefined)
       return { masks, warning: 'ACLs and extended attributes are not kept, and cannot be looked for without GNU tar on the node' }
   }
-  if (masks.size === 0) return { masks, warning: undefined }
-  const named = [...masks.keys()].slice(0, namedMax).map(shownPath).join(', ')
-  const more = masks.size > namedMax ? ` and ${masks.size - namedMax} more` : ''
-  return {
-    masks,
-    warning: `the ACLs or extended attributes of ${named}${more} are not kept; set them again where the data is used`,
-  }
+  return { masks, warning: attributesWarning([...masks.keys()]) }
+}
+
+export function attributesWarning(paths: readonly string[]): string | undefined {
+  if (paths.length === 0) return undefined
+  const named = paths.slice(0, namedMax).map(shownPath).join(', ')
+  const more = paths.length > namedMax ? ` and ${paths.length - namedMax} more` : ''
+  return `the ACLs or extended attributes of ${named}${more} are not kept; set them again where the data is used`
 }
 
 /**
