@@ -76,6 +76,7 @@ export async function* changesOfTar(
   }
   const warning = attributesWarning(withAttributes)
   if (warning !== undefined) onWarning?.(warning)
+  yield { type: 'key', key: picture.key }
   yield* picture.end(totalBytes)
 }
 

@@ -3,9 +3,10 @@ import * as fs from 'node:fs'
 import t from 'tap'
 import { seededRandom } from '../../lib/base/random.js'
 import { Picture } from '../../lib/files/mirror/picture.js'
+import { Receiver } from '../../lib/files/mirror/receiver.js'
 import { archiveEnd, headerOf } from '../../lib/files/tar.js'
 import { changesOfTar } from '../../lib/files/tar-to-mirror.js'
-import { archiveOf, imported, stateOf } from './trees.js'
+import { archiveOf, imported, pass, stateOf } from './trees.js'
 
 const tar = (dir: string, ...names: string[]) => execFileSync('tar', ['-cf', '-', '-C', dir, ...names])
 const read = (...chunks: Buffer[]) => Picture.of(changesOfTar(chunks, new Picture(), { allowsOutsideLinks: false }))
@@ -81,4 +82,14 @@ t.test("an archive's ACLs are named, and their mask does not become the group's 
       if (change.type === 'entry' && change.entry.type === 'file') seen.push(change.entry.mode)
     t.match(seen, [mode, '"./f" are not kept'])
   }
+})
+
+t.test('an import cannot complete an upload that a later import has taken over', async (t) => {
+  const dir = t.testdir({ from: { a: '1' } })
+  const receiver = new Receiver([`${dir}/to`])
+  const [first, second] = [await Picture.of(receiver.inventory()), await Picture.of(receiver.inventory())]
+  const feed = (picture: Picture) =>
+    pass(receiver, changesOfTar([tar(`${dir}/from`, '.')], picture, { allowsOutsideLinks: false }))
+  await t.rejects(feed(first), /another import/)
+  t.equal(await feed(second), 1)
 })

@@ -43,7 +43,7 @@ export type Change =
   | ({ readonly type: 'destination' } & Destination)
   /** Says what the pass leaves out. */
   | { readonly type: 'warning'; readonly text: string }
-  /** Begins an inventory. The digests that follow depend on the key. */
+  /** Begins an inventory. The digests that follow depend on the key. An import ends with the key of the inventory that it read. */
   | { readonly type: 'key'; readonly key: string }
   | { readonly type: 'digests'; readonly blocks: readonly (readonly [index: number, digest: string])[] }
   /** `isNew`: what the receiver has at the path is of no use. */
@@ -60,6 +60,8 @@ export type Change =
 export class Refusal extends Error {
   override readonly name = 'Refusal'
 }
+
+export const rivalImportWords = 'another import into this volume has begun meanwhile; run one at a time'
 
 const headBytes = 12
 /** The largest frame is the map of a file with very many holes. */

@@ -49,6 +49,10 @@ export class Picture {
     return picture
   }
 
+  get key(): string {
+    return this.#key.toString('hex')
+  }
+
   /** True if the file need not be read. It then counts as met. */
   isUnchanged({ path, type }: Entry, signature: string | undefined): boolean {
     const known = this.#known.get(path)

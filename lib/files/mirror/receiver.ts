@@ -3,7 +3,16 @@ import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
-import { type Change, type Entry, isAtOrBelow, mirrorBlockBytes, parentOf, Refusal, shownPath } from './changes.js'
+import {
+  type Change,
+  type Entry,
+  isAtOrBelow,
+  mirrorBlockBytes,
+  parentOf,
+  Refusal,
+  rivalImportWords,
+  shownPath,
+} from './changes.js'
 import { Disk, lstatIn, removeTree } from './disk.js'
 import { digestOf } from './picture.js'
 import { bytesOf, type Grafts, walk } from './walk.js'
@@ -23,6 +32,8 @@ export class Receiver {
   #file: { readonly entry: Entry; readonly fd: number } | undefined
   /** What the roots held at the inventory, or at the end of the last pass. */
   #heldBytes = 0
+  /** Of the last inventory. */
+  #key: string | undefined
 
   constructor(roots: readonly string[], grafts: Grafts = new Map()) {
     this.#roots = roots
@@ -34,7 +45,8 @@ export class Receiver {
   /** An earlier receiver may have died before its sync, so everything that is listed counts as unsynced. */
   *inventory(): Generator<Change> {
     const key = randomBytes(16)
-    yield { type: 'key', key: key.toString('hex') }
+    this.#key = key.toString('hex')
+    yield { type: 'key', key: this.#key }
     this.#heldBytes = 0
     for (const { entry, usedBytes, blocks } of walk(this.#roots, this.#grafts)) {
       this.#touch(entry.path)
@@ -61,6 +73,7 @@ export class Receiver {
         else if (change.type === 'data') writtenBytes += this.#write(change.at, change.bytes)
         else if (change.type === 'remove') this.#remove(change.path)
         else if (change.type === 'end') end = change
+        else if (change.type === 'key' && change.key !== (this.#key ?? change.key)) throw new Refusal(rivalImportWords)
         else if (change.type === 'warning') yield change
         else if (change.type === 'progress') {
           if (isFirst) this.#disk.demand(change.totalBytes - this.#heldBytes)

@@ -1,7 +1,7 @@
 /** The receiving end of an import. The changes come in pieces, each in a call of its own. */
 import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { changesIn } from '../../../files/mirror/changes.js'
+import { changesIn, rivalImportWords } from '../../../files/mirror/changes.js'
 import type { DataCalls } from '../../engine-data.js'
 import { createVolumes } from './places.js'
 import { Session, type SessionWorld } from './session.js'
@@ -12,6 +12,7 @@ export class Upload extends Session {
   readonly #bytesMax: number | undefined
   #received: Promise<number> | undefined
   #offset = 0
+  #lastPiece: Buffer | undefined
 
   constructor(world: SessionWorld, { id, places, bytesMax }: DataCalls['offerUpload'][0]) {
     super(world, places, 'write', () => createVolumes(world.engine, world.cluster, id, places))
@@ -26,9 +27,13 @@ export class Upload extends Session {
 
   /** An empty piece ends the upload, and resolves with its size. A piece that comes twice is ignored. */
   async #take(offset: number, data: Buffer): Promise<number | null> {
-    if (offset < this.#offset) return null
+    if (offset < this.#offset) {
+      if (offset + data.length === this.#offset && this.#lastPiece?.equals(data)) return null
+      throw new Error(rivalImportWords)
+    }
     if (offset > this.#offset) throw new Error('the upload was interrupted; repeat the command, which goes on where it was')
     this.#offset += data.length
+    this.#lastPiece = data
     this.#received ??= this.#receive()
     if (data.length > 0)
       return await Promise.race([this.#received, new Promise<null>((done) => this.#input.write(data, () => done(null)))])
