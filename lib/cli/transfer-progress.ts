@@ -1,6 +1,7 @@
 /** Shows the progress of transfers on stderr: one redrawn line on a terminal, otherwise a line for each phase and every few seconds. */
 import { memory } from '../base/size-text.js'
 import type { VolumeTransfer } from '../contract/transfers.js'
+import { undoWords } from '../model/restore.js'
 import { cut, printable } from './print.js'
 import type { Session } from './session.js'
 
@@ -65,6 +66,7 @@ export class TransferProgress implements Disposable {
       output.say(
         `the ${this.#open.kind} goes on by itself; repeat the command to follow it, or end it with skein volume move ${this.#open.volumes[0]} --cancel`,
       )
+    if (signal.aborted && this.#open?.undo !== undefined) output.say(undoWords(this.#open.undo))
   }
 }
 

@@ -41,7 +41,7 @@ export interface VolumeTransfer {
   readonly warnings?: readonly string[]
   /** The intact volumes in a restore's copy that stay as they are, because `all` was not set. */
   readonly untouched?: readonly string[]
-  /** The data that a restore has overwritten. Restoring this copy with `force` and `all` brings it back. */
+  /** The data that a restore overwrites, with size 0 until it is saved. Restoring this copy with `force` and `all` brings it back. */
   readonly undo?: SpareCopy
   /** When it began. */
   readonly startedAt: Date

@@ -103,7 +103,6 @@ function sayOfRestore({ output }: Session, { leg, reason, undo, untouched }: Vol
   if (reason !== '') output.say(reason)
   if (leg === 'revert') output.say('the earlier data will be put back; to give that up and restore on another node, cancel again')
   else if (undo !== undefined) output.say(undoWords(undo))
-  else if (leg === 'fetch' || leg === 'save') output.say('skein volume copies lists the replaced data as `undo` once it is kept')
   if (untouched !== undefined) output.say(`not changed: ${untouched.join(', ')}; --all restores every volume of the copy`)
 }
 

@@ -21,6 +21,7 @@ import { absenceOf } from '../../orchestrator/volumes/targets.js'
 import type { Op } from '../../store/command.js'
 import { findNode } from '../../store/index.js'
 import { refuseOverQuota } from '../../store/nouns/namespace/quotas.js'
+import { undoCopyOf } from '../../store/nouns/transfer/legs.js'
 import { activeTransferOf, copiesOf, groupOf, isInUse, nodeOfSpare, tasksWithData } from '../../store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
@@ -295,15 +296,15 @@ function untouchedBy(view: View, { spare = '', names }: Transfer): readonly stri
 }
 
 function shownOfRestore(view: View, transfer: Transfer): Partial<VolumeTransfer> {
-  const { id, leg, parts } = transfer
-  const [undo, untouched] = [view.spare(legIdOf(id, 'save')), untouchedBy(view, transfer).map(unscopedData)]
+  const { leg, parts } = transfer
+  const [undo, untouched] = [undoCopyOf(view, transfer), untouchedBy(view, transfer).map(unscopedData)]
   const isUnguarded = levelOf(view.cluster) < safeguardsLevel && parts.some(({ overwrites }) => overwrites)
   const warnings = isUnguarded ? [noUndoWarning(`the cluster is below level ${safeguardsLevel}`)] : transfer.warnings
   return {
     ...(leg && isActive(transfer) && { leg }),
     ...(warnings && { warnings }),
     ...(untouched.length > 0 && { untouched }),
-    ...(undo?.isUndo && !undo.isDropped && { undo: shownSpare(undo) }),
+    ...(undo && { undo: shownSpare(undo) }),
   }
 }
 

@@ -3,6 +3,8 @@
 import { timerMaxMs } from '../../base/clock.js'
 import { memory } from '../../base/size-text.js'
 import type { DataPlace, DataSurvey } from '../../drivers/engine-data.js'
+import { rootName } from '../../files/sent-archive.js'
+import { isCopyPath } from '../../model/files.js'
 import { levelOf, softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import { noUndoWarning, safeguardsLevel } from '../../model/restore.js'
@@ -24,6 +26,7 @@ export async function safeguarded(world: World, plan: TransferPlan, present: rea
   const places = originOf(plan)
   const looks = await world.engines.ask(from.node, 'lookAtData', { places }, lookWithinMs)
   if (looks.some(({ state }) => state === 'missing')) throw copyIsGone(plan)
+  if (isCopyPath(name) && world.store.view().spare(plan.spare ?? '')?.kind === 'upload') await refuseUnseenUpload(world, plan)
   if (present.length === 0) return plan
   const bound = present.map((source) => ({ source }))
   const [copy, target] = await Promise.all([survey(world, from.node, plan, places), survey(world, to.node, plan, bound)])
@@ -43,6 +46,16 @@ export async function safeguarded(world: World, plan: TransferPlan, present: rea
   const warnings = [...(maySave ? [] : [noUndoWarning(lack)]), ...(mayStage ? [] : [unstaged])]
   const safeguards = { isStaged: mayStage && from.node !== to.node, saved: maySave ? present : [] }
   return { ...plan, safeguards, ...(warnings.length > 0 && { warnings }) }
+}
+
+/** A client before 0.6.0 unpacks a plain archive beside the folder that the tasks of sent files see. */
+async function refuseUnseenUpload({ engines }: World, plan: TransferPlan): Promise<void> {
+  const places = originOf(plan).map(({ source, part }) => ({ source, folder: `${part}/${rootName}` }))
+  const [look] = await engines.ask(plan.from.node, 'lookAtData', { places }, lookWithinMs)
+  if (look?.state === 'missing')
+    throw refusal(
+      `the tasks would see none of this archive in the ${dataWords(plan.names[0] ?? '')}; import it with skein 0.6.0 or later`,
+    )
 }
 
 /** Why a copy is not as it was taken. This reads all of its places. Copies that expire have no checksum. */

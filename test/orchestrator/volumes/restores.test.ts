@@ -5,6 +5,7 @@ import type { DataPlace } from '../../../lib/drivers/engine-data.js'
 import type { World } from '../../../lib/manager/volumes/begin.js'
 import { routeOf } from '../../../lib/manager/volumes/places.js'
 import { restorePlan } from '../../../lib/manager/volumes/restore-plan.js'
+import { safeguarded } from '../../../lib/manager/volumes/safeguards.js'
 import { undoKeptMs, warnedMs } from '../../../lib/model/restore.js'
 import { isActive, type Spare, type Transfer } from '../../../lib/model/transfer.js'
 import { runPlanner } from '../../../lib/orchestrator/index.js'
@@ -12,12 +13,13 @@ import { refOf } from '../../../lib/orchestrator/volumes/plan-copies.js'
 import { planTransfers } from '../../../lib/orchestrator/volumes/plan-transfers.js'
 import { roomForRestore } from '../../../lib/orchestrator/volumes/restore-room.js'
 import { opsAfterSetback, workOf } from '../../../lib/orchestrator/volumes/work.js'
+import { undoCopyOf } from '../../../lib/store/nouns/transfer/legs.js'
 import { copiesOf, sparesIn } from '../../../lib/store/nouns/transfer/queries.js'
 import { homeOf } from '../../../lib/store/nouns/volume/queries.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
 
 const mebibyte = 1024 * 1024
-const keyOf = ({ source, part }: DataPlace): string => (part === undefined ? source : `${source}/${part}`)
+const keyOf = ({ source, part, folder }: DataPlace): string => [source, part ?? folder ?? []].flat().join('/')
 
 /** A service that fills its node mounts `aa` and `bb`, of 100 MiB each. Another node has their copy `c`. */
 function shop({ level = 6, freeMiB = 1_000 } = {}) {
@@ -77,7 +79,7 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
   const begin = async (name: string) => cluster.apply({ op: 'transfer.begin', ...(await plan(name)) })
   const cancel = () => cluster.apply({ op: 'transfer.abandon', id: 'r', as: 'cancelled', reason: '' })
   const fail = (isFinal: boolean, why = 'broken') => cluster.apply(...opsAfterSetback(now(), { why, isFinal, errorsInARow: 9 }))
-  return { cluster, tables, home, keeper, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
+  return { world, cluster, tables, home, keeper, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
 }
 
 function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
@@ -188,7 +190,9 @@ t.test('present data that cannot be read fails the restore before a task stops',
   const { tables, now, runs, begin, playTo, fail } = shop()
   await begin('aa')
   playTo('copying save')
+  t.match(undoCopyOf(tables, now()), { id: 'r-undo', names: ['aa'] })
   fail(true, '"./null" is a device')
+  t.equal(undoCopyOf(tables, now()), undefined)
   t.same([now().phase, runs(), tables.volume('aa')?.awaits], ['failed', true, undefined])
 })
 
@@ -201,6 +205,17 @@ t.test("a restore that reads from the copy's node puts the old data back when th
   playTo('the end')
   settle()
   t.same([now().phase, data.get('aa'), runs()], ['failed', 'old aa', true])
+})
+
+t.test('an upload that the tasks of a sent folder would not see is refused', async (t) => {
+  const { world, cluster, home, data, plan } = shop()
+  const name = '/skein-files/shop/uploads@app.1'
+  cluster.apply({ op: 'spare.upload', id: 'u', name, to: refOf(home) })
+  const ofUpload = { ...(await plan('aa')), names: [name], spare: 'u' }
+  data.set('skein-copy-u/0', '')
+  await t.rejects(safeguarded(world, ofUpload, []), /would see none of this archive/)
+  data.set('skein-copy-u/0/skein-content', '')
+  await t.resolves(safeguarded(world, ofUpload, []))
 })
 
 t.test('a restore is done when its task waits only for other data', async (t) => {

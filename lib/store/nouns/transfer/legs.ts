@@ -1,9 +1,10 @@
 /** Takes a restore from leg to leg. The bound data is overwritten only once its undo copy is recorded, or has been forgone. Pure. */
 import { inNamespace } from '../../../model/namespace.js'
 import { canRevert, firstLegOf, isMidway, legIdOf, undoKeptMs } from '../../../model/restore.js'
-import { isWithin, type Spare, type Transfer } from '../../../model/transfer.js'
+import { isActive, isWithin, type Spare, type Transfer } from '../../../model/transfer.js'
 import { sourceOf } from '../../../model/volume.js'
 import type { Draft } from '../../draft.js'
+import type { View } from '../../view.js'
 import { writeBinding } from '../volume/ops.js'
 import { abandon, enterPhase, writeSpare } from './ends.js'
 
@@ -62,11 +63,19 @@ export function markOverwritten(draft: Draft, transfer: Transfer): void {
     writeBinding(draft, { ...was, hasData: true, awaits: 'restore' })
 }
 
+/** The undo copy that a restore has kept, or is about to keep. */
+export function undoCopyOf(view: View, transfer: Transfer): Spare | undefined {
+  const kept = view.spare(legIdOf(transfer.id, 'save'))
+  if (kept !== undefined) return kept.isUndo && !kept.isDropped ? kept : undefined
+  const planned = copyOf({ atMs: transfer.startedAtMs }, transfer, 'save')
+  return isActive(transfer) && planned.names.length > 0 ? { ...planned, isUndo: true } : undefined
+}
+
 function dropCopy(draft: Draft, transfer: Transfer, leg: 'fetch' | 'save'): void {
   writeSpare(draft, { ...copyOf(draft, transfer, leg), isDropped: true })
 }
 
-function copyOf({ atMs }: Draft, transfer: Transfer, leg: 'fetch' | 'save'): Spare {
+function copyOf({ atMs }: Pick<Draft, 'atMs'>, transfer: Transfer, leg: 'fetch' | 'save'): Spare {
   const { id, parts, safeguards, to, namespace } = transfer
   const sources = leg === 'save' ? (safeguards?.saved ?? []) : parts.map(({ source }) => source)
   const names = namesIn(transfer, sources)
