@@ -105,14 +105,14 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
           offset += frames.length
         }
       } catch (cause) {
-        const isDamaged =
-          isSkeinError(cause, 'ERR_SKEIN_BAD_MESSAGE') || String((cause as { code?: string }).code).startsWith('Z_')
+        const isBadlyZipped = String((cause as { code?: string }).code).startsWith('Z_')
+        const isDamaged = isBadlyZipped || isSkeinError(cause, 'ERR_SKEIN_BAD_MESSAGE')
         if (!(cause instanceof Refusal) && !isDamaged) throw cause
         // An archive that merely ends early may come again.
         if (cause instanceof Refusal) await call('volumes.discard', { id }, step)
         throw new SkeinError(
           'ERR_SKEIN_INVALID_OPTION',
-          `nothing was imported into ${name}: ${messageOf(cause)}`,
+          `nothing was imported into ${name}: ${isBadlyZipped ? 'the archive is damaged: ' : ''}${messageOf(cause)}`,
           { option: 'archive' },
           { cause },
         )
@@ -150,6 +150,7 @@ async function unzipped(
   const packer = Object.entries(otherPackers).find(([, magic]) => magic.test(Buffer.from(first.subarray(0, 10)).toString('hex')))
   const whole = (async function* () {
     if (packer !== undefined) throw new Refusal(`the archive is packed with ${packer[0]}; give a plain or gzipped tar archive`)
+    if (first.length === 0) throw new Refusal('the archive is empty')
     yield first
     yield* counted
   })()

@@ -1,7 +1,7 @@
 /** Named volumes and created paths, and the rule for which of them tie a task to one node. Pure. */
 
 import { posix } from 'node:path'
-import { copyPathOf, filesVolumeOf, isCopyPath } from './files.js'
+import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from './files.js'
 import type { Mount, VolumeMount } from './mount.js'
 import { oneOffLabel, preDeployLabels } from './one-off.js'
 import { ownerOf, type Scoped, scopeOf } from './scope.js'
@@ -141,6 +141,16 @@ export function isPath(name: string): boolean {
 /** The volume's name or the path in a binding's name. */
 export function namedSourceOf(name: string): string {
   return isPath(name) ? name.slice(0, name.lastIndexOf('@')) : name
+}
+
+export function isRelative(given: string): boolean {
+  return /^\.\.?(?:\/|$)/.test(given)
+}
+
+/** A sent folder is also known by the path that its stack file gives. */
+export function isCalled(binding: string, given: string): boolean {
+  const source = namedSourceOf(binding)
+  return source === (isRelative(given) ? copyPathOf(copyNameOf(source.split('/')[2] ?? '', given)) : given)
 }
 
 /** Where a node has a binding's data: a volume of its engine, or a path. A copy of sent files is bound as a path, but is a volume. */

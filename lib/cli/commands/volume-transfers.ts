@@ -9,7 +9,7 @@ import type { Volumes } from '../../contract/volumes.js'
 import { invalidOption } from '../../model/options.js'
 import { undoWords } from '../../model/restore.js'
 import { ageText } from '../../model/transfer.js'
-import { bindCommand } from '../../model/volume.js'
+import { bindCommand, isCalled } from '../../model/volume.js'
 import { refuseTerminal, writeBytes } from '../byte-output.js'
 import { type Act, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
@@ -150,6 +150,7 @@ async function importArchive(
   const archive =
     handle?.createReadStream({ highWaterMark: 1024 * 1024 }) ?? (input?.items as AsyncIterable<Uint8Array> | undefined) ?? []
   try {
+    if ((await handle?.stat())?.isDirectory()) await unreadable(`it is a directory; pipe \`tar -C ${file} -c .\` to this command`)
     return await follow(session, {}, (volumes, _o, { onProgress, onBytes, onWarning }) =>
       volumes.import(name, archive, {
         ...session.call,
@@ -219,7 +220,7 @@ async function copies(session: Session, name: string | undefined): Promise<ExitC
   ]
   const all = await (await session.cluster()).volumes.copies(session.call)
   const items = all.items.filter(
-    ({ volumes }) => name === undefined || volumes.some((each) => each === name || each.startsWith(`${name}@`)),
+    ({ volumes }) => name === undefined || volumes.some((each) => each === name || isCalled(each, name)),
   )
   session.output.list({ ...all, items }, columns, ({ id }) => id)
   return exitCodes.done

@@ -4,7 +4,6 @@ import { SkeinError } from '../../base/errors.js'
 import type { Volume, VolumeCopy, volumeVerbs } from '../../contract/volumes.js'
 import { holdsCopy } from '../../model/copy-volume.js'
 import { engineDriverOf } from '../../model/driver-status.js'
-import { copyNameOf, copyPathOf } from '../../model/files.js'
 import { volumeNameForm } from '../../model/mount.js'
 import { inNamespace, namespaceOf, type Sight, sees } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
@@ -13,8 +12,9 @@ import {
   clusterLabel,
   dataOf,
   dataWords,
+  isCalled,
   isPath,
-  namedSourceOf,
+  isRelative,
   scopedData,
   shellName,
   sourceOf,
@@ -131,16 +131,6 @@ export function bindingNamed(view: View, { namespace }: Sight, given: string): s
   const names = bound.map(unscopedData)
   const words = `${given} is bound for several slots; name one of ${names.slice(0, 10).join(', ')}`
   throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: names.slice(0, 10) })
-}
-
-function isRelative(given: string): boolean {
-  return /^\.\.?(?:\/|$)/.test(given)
-}
-
-/** A sent folder is also known by the path that its stack file gives. */
-function isCalled(binding: string, given: string): boolean {
-  const source = namedSourceOf(binding)
-  return source === (isRelative(given) ? copyPathOf(copyNameOf(source.split('/')[2] ?? '', given)) : given)
 }
 
 /** Until here a volume has the name of its binding. */
