@@ -106,6 +106,16 @@ t.test('a copy that was damaged on its node is not restored', async (t) => {
   await volumes.discard(id)
 })
 
+t.test('an export fails if its volume is restored meanwhile', async (t) => {
+  const archive = await buffer(volumes.export('small'))
+  sh('head -c 64M /dev/zero > big', pathOf(near, 'small'))
+  const stalled = volumes.export('small')[Symbol.asyncIterator]()
+  await stalled.next()
+  await volumes.import('small', [archive], { force: true })
+  await t.rejects(buffer({ [Symbol.asyncIterator]: () => stalled }), /was restored during its export/)
+  for (const { id } of (await volumes.copies()).items) await volumes.discard(id)
+})
+
 const needsAcls = { skip: !existsSync('/usr/bin/setfacl') && 'setfacl is not installed' }
 
 t.test("a move takes the image's VOLUME inside a mount along, and names the ACLs that it leaves out", needsAcls, async (t) => {

@@ -196,7 +196,7 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
       const older = spare && passedOver(world.store, name, copy, spare)
       if (older !== undefined) throw refusal(`${older}; name it with --copy`)
       const node = spare === undefined ? senderOf(view(), name).id : (nodeOfSpare(view(), spare)?.id ?? spare.node)
-      const source = sourceOf(name)
+      const [source, earlier] = [sourceOf(name), writingRestoresOf(view(), name)]
       const place = spare === undefined ? { source } : placesOf(spare)[spare.sources.indexOf(source)]
       const fault = spare === undefined ? await faultOfData(world, [name], node, false) : undefined
       if (place === undefined || fault !== undefined)
@@ -209,7 +209,12 @@ export function transferHandlers(world: ControlWorld, { submit, once }: Writer):
       for (const text of warnings) yield frameOf({ type: 'warning', text })
       try {
         const offer = await engines.ask(node, 'offerPass', { id, places, pass: 0, stillness }, askWithinMs)
-        yield* bulk.read(offer, { pass: 0, have }, context.signal ?? never)
+        for await (const frames of bulk.read(offer, { pass: 0, have }, context.signal ?? never)) {
+          // The archive must not get its checksum if it holds parts of two states.
+          if (spare === undefined && writingRestoresOf(view(), name).some((each) => !earlier.includes(each)))
+            throw refusal(`the ${dataWords(name)} was restored during its export; repeat the export`)
+          yield frames
+        }
       } finally {
         await engines.ask(node, 'endData', { id }, askWithinMs).catch(() => undefined) // the node ends an idle session by itself
       }
@@ -287,6 +292,12 @@ function passedOver(store: ControlWorld['store'], name: string, asked: string | 
   if (newest.id === found.id) return undefined
   const away = `the newest copy of the ${dataWords(name)}, ${newest.id}, cannot be reached on ${newest.nodeName}`
   return `${away}; the older copy ${found.id} is ${ageText(store.time.now() - found.atMs)} old`
+}
+
+/** The ids of the restores that may have written the data. */
+function writingRestoresOf(view: View, name: string): readonly string[] {
+  const restores = [...view.transfers()].filter(({ kind, names }) => kind === 'restore' && names.includes(name))
+  return restores.flatMap((each) => (isActive(each) && view.volume(name)?.awaits !== 'restore' ? [] : each.id))
 }
 
 /** The bindings in a restore's copy that it leaves alone. */

@@ -1,6 +1,6 @@
 /** The sending end of a transfer or an export. */
 import { messageOf } from '../../../base/errors.js'
-import { changesIn, frameOf, framesOf, Refusal } from '../../../files/mirror/changes.js'
+import { type Change, changesIn, frameOf, framesOf, Refusal } from '../../../files/mirror/changes.js'
 import { tarOf } from '../../../files/mirror-to-tar.js'
 import type { DataPlace, Stillness } from '../../engine-data.js'
 import { ignoring } from '../engine.js'
@@ -71,9 +71,9 @@ export class Outgoing extends Session {
         { type: 'send', node: this.world.nodeName(), isEarly: stillness === 'running' && !isExport, withExtents: isExport },
         signal,
       )
-      yield* isExport ? framesOf(tarOf(changesIn(frames), have)) : frames
+      yield* isExport ? framesOf(tarOf(this.#stillToTheEnd(frames, stillness), have)) : frames
       if (isOverdue) throw new Refusal(`the last pass took longer than the ${pausedMaxMs / 1000} s for which a task is paused`)
-      await this.#checkStill(stillness)
+      if (!isExport) await this.#checkStill(stillness)
     } catch (error) {
       if (!(error instanceof Refusal)) throw this.broken(error)
       yield frameOf({ type: 'refusal', why: `${this.world.nodeName()}: ${messageOf(error)}` })
@@ -82,6 +82,12 @@ export class Outgoing extends Session {
       this.ended.removeEventListener('abort', resume)
       await resume()
     }
+  }
+
+  /** An export fails before its checksum is written, because a pipe's reader may keep the archive despite the failure. */
+  async *#stillToTheEnd(frames: AsyncIterable<Uint8Array>, stillness: Stillness): AsyncGenerator<Change> {
+    yield* changesIn(frames)
+    await this.#checkStill(stillness)
   }
 
   async #ownWriters() {
