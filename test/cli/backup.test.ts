@@ -38,4 +38,8 @@ t.test('backup writes what the cluster gives, and restore makes a directory from
   t.equal(await run(other, 'restore a.backup --dir other --format json'), 1)
   t.match(other.out() + other.err(), /ERR_SKEIN_LOCKED/)
   t.same((await readdir(cwd)).sort(), ['a.backup', 'new'])
+
+  const fed = fakeWorld({ cwd, env, readStdin: async () => Buffer.concat(world.state.backup) })
+  t.equal(await run(fed, 'restore - --dir piped'), 0, fed.err())
+  t.match(fed.out(), /keys 1,/)
 })

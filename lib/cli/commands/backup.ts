@@ -1,13 +1,17 @@
-import { resolve } from 'node:path'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { memory } from '../../base/size-text.js'
+import { invalidOption } from '../../model/options.js'
 import type { RestoredCluster } from '../../offline/restore.js'
 import { refuseTerminal, writeBytes } from '../byte-output.js'
 import { type Act, addSharedOptions, formatOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
-import { passphraseOf } from '../passphrase.js'
+import { noPassphrase, passphraseOf } from '../passphrase.js'
 import { printable } from '../print.js'
-import { dataDir, type Session } from '../session.js'
+import { dataDir, passphraseIn, type Session } from '../session.js'
+import type { CliWorld } from '../world.js'
 
 export function addBackupCommands(program: Command, act: Act): void {
   const passphrase = 'the passphrase is SKEIN_PASSPHRASE, or the first line of stdin'
@@ -21,7 +25,7 @@ export function addBackupCommands(program: Command, act: Act): void {
   program
     .command('restore')
     .description(`found a new cluster from a backup: makes the directory of its first manager; ${passphrase}`)
-    .argument('<file>', 'what skein backup wrote')
+    .argument('<file>', 'what skein backup wrote, or - for stdin')
     .option('--dir <dir>', 'new data directory, missing or empty (env SKEIN_DIR, default ./.skein)')
     .option('--name <name>', "the first manager's name; that of a node of the old cluster gives it the labels of that node")
     .addOption(formatOption())
@@ -46,12 +50,28 @@ async function backup(session: Session, given: string, { images }: { readonly im
 
 async function restore(session: Session, given: string, { name }: { readonly name?: string }): Promise<ExitCode> {
   const dir = dataDir(session.world, session.options)
+  if (given === '-' && passphraseIn(session.world) === undefined)
+    throw noPassphrase('set SKEIN_PASSPHRASE, because stdin carries the backup')
   const passphrase = await passphraseOf(session)
   const { restoreBackup } = await import('../../offline/restore.js')
-  const file = resolve(session.world.cwd, given)
-  const restored = await restoreBackup(file, { dir, passphrase, ...(name !== undefined && { name }) })
+  const from = (file: string) => restoreBackup(file, { dir, passphrase, ...(name !== undefined && { name }) })
+  const restored = await (given === '-' ? withStdinAsFile(session.world, from) : from(resolve(session.world.cwd, given)))
   session.output.value(restored, restoredText(restored), dir)
   return exitCodes.done
+}
+
+/** A restore reads its backup twice, and a backup with images may not fit into memory. */
+async function withStdinAsFile<T>(world: CliWorld, use: (file: string) => Promise<T>): Promise<T> {
+  if (world.isTyped) throw invalidOption('file', 'pipe a backup to this command, or name a file', undefined)
+  const dir = await mkdtemp(join(tmpdir(), 'skein-'))
+  const [file, input] = [join(dir, 'stdin'), world.openInput?.('plain')]
+  try {
+    await writeFile(file, (input?.items as AsyncIterable<Uint8Array> | undefined) ?? (await world.readStdin()))
+    return await use(file)
+  } finally {
+    input?.close()
+    await rm(dir, { recursive: true })
+  }
 }
 
 function restoredText({
