@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
 import type { AskTask } from '../../contract/peers/task-access.js'
 import { levelOf } from '../../model/level.js'
-import { isMidway } from '../../model/restore.js'
+import { isMidway, saysDiskIsFull } from '../../model/restore.js'
 import { taskId } from '../../model/task.js'
 import type { Transfer } from '../../model/transfer.js'
 import { dataWords, isPath, unseenMark } from '../../model/volume.js'
@@ -18,7 +18,7 @@ import type { View } from '../../store/view.js'
 import type { Engines } from '../engines/engines.js'
 import { faultOfData } from './begin.js'
 import { bytesLeftIn, originOf, routeOf } from './places.js'
-import { damageOf } from './safeguards.js'
+import { damageOf, lackWithoutUndo } from './safeguards.js'
 import { fetchWithinMs, seenPlaces, sparingUncopied } from './seen-data.js'
 import { mayBeSame } from './verdict.js'
 
@@ -124,6 +124,8 @@ export async function runPass(
       askWithinMs,
       signal,
     )
+    if (failure?.isFinal && leg === 'save' && phase === 'copying' && saysDiskIsFull(failure.why))
+      throw new Hopeless((await lackWithoutUndo(world, transfer, signal)) ?? failure.why)
     if (failure !== undefined) throw new (failure.isFinal ? Hopeless : Error)(failure.why)
     const now = store.view().transfer(transfer.id)
     if (totalBytes > 0 && (now?.copiedBytes !== doneBytes || now.totalBytes !== totalBytes))

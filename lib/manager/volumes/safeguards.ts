@@ -8,12 +8,12 @@ import { isCopyPath } from '../../model/files.js'
 import { levelOf, softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import { noUndoWarning, safeguardsLevel } from '../../model/restore.js'
-import type { Spare, TransferPlan } from '../../model/transfer.js'
+import type { Spare, Transfer, TransferPlan } from '../../model/transfer.js'
 import { dataWords, shellName } from '../../model/volume.js'
 import { type RestoreRoom, roomForRestore } from '../../orchestrator/volumes/restore-room.js'
 import { nodeOfSpare } from '../../store/nouns/transfer/queries.js'
 import { lookWithinMs, refusal, type World } from './begin.js'
-import { originOf } from './places.js'
+import { originOf, routeOf } from './places.js'
 import { seenPlaces } from './seen-data.js'
 
 /** @param present The sources whose data the restore overwrites. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -46,6 +46,26 @@ export async function safeguarded(world: World, plan: TransferPlan, present: rea
   const warnings = [...(maySave ? [] : [noUndoWarning(lack)]), ...(mayStage ? [] : [unstaged])]
   const safeguards = { isStaged: mayStage && from.node !== to.node, saved: maySave ? present : [] }
   return { ...plan, safeguards, ...(warnings.length > 0 && { warnings }) }
+}
+
+/**
+ * Why the new data would not fit even without the undo copy, for which `save` has found no room. The first survey may have taken
+ * too long, and the disk may have filled since.
+ */
+export async function lackWithoutUndo(world: World, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
+  const [save, write] = [routeOf(transfer), routeOf({ ...transfer, leg: 'write' })]
+  const walk = (node: string, places: readonly DataPlace[]) =>
+    survey(world, node, transfer, places, { withinMs: timerMaxMs, signal })
+  const { to, safeguards: { saved = [] } = {} } = transfer
+  const [copy, target, undo] = await Promise.all([
+    walk(write.from.node, write.sent),
+    walk(to.node, save.sent),
+    walk(to.node, save.received),
+  ])
+  const { fits, lackingBytes = 0 } = (copy && target && roomOf(transfer, saved, copy, target)) ?? {}
+  const moreBytes = (undo?.places ?? []).reduce((left, place) => left - (place?.usedBytes ?? 0), lackingBytes)
+  if (fits !== 'nothing' || moreBytes <= 0) return undefined
+  return `${to.nodeName} needs ${memory(moreBytes)} more room on its disk for the new data; free some space there`
 }
 
 /** A client before 0.6.0 unpacks a plain archive beside the folder that the tasks of sent files see. */
@@ -81,13 +101,14 @@ async function survey(
   id: string,
   { names }: TransferPlan,
   given: readonly DataPlace[],
+  { withinMs = lookWithinMs, signal }: { readonly withinMs?: number; readonly signal?: AbortSignal } = {},
 ): Promise<DataSurvey | undefined> {
   if (!canCheck(world.store.view().node(id))) return undefined
   const ask = async (overdue: AbortSignal): Promise<DataSurvey> => {
-    const { places } = await seenPlaces(world, { node: id, names }, given, overdue)
-    return await world.engines.ask(id, 'surveyData', { places }, lookWithinMs, overdue)
+    const { places } = await seenPlaces(world, { node: id, names }, given, signal ?? overdue)
+    return await world.engines.ask(id, 'surveyData', { places }, withinMs, signal ?? overdue)
   }
-  return await world.engines.within(lookWithinMs, ask).catch(() => undefined)
+  return await world.engines.within(withinMs, ask).catch(() => undefined)
 }
 
 function roomOf(

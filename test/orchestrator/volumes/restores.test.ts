@@ -5,7 +5,7 @@ import type { DataPlace } from '../../../lib/drivers/engine-data.js'
 import type { World } from '../../../lib/manager/volumes/begin.js'
 import { routeOf } from '../../../lib/manager/volumes/places.js'
 import { restorePlan } from '../../../lib/manager/volumes/restore-plan.js'
-import { safeguarded } from '../../../lib/manager/volumes/safeguards.js'
+import { lackWithoutUndo, safeguarded } from '../../../lib/manager/volumes/safeguards.js'
 import { undoKeptMs, warnedMs } from '../../../lib/model/restore.js'
 import { isActive, type Spare, type Transfer } from '../../../lib/model/transfer.js'
 import { runPlanner } from '../../../lib/orchestrator/index.js'
@@ -216,6 +216,17 @@ t.test('an upload that the tasks of a sent folder would not see is refused', asy
   await t.rejects(safeguarded(world, ofUpload, []), /would see none of this archive/)
   data.set('skein-copy-u/0/skein-content', '')
   await t.resolves(safeguarded(world, ofUpload, []))
+})
+
+t.test('a disk that fills after the first survey fails the restore before a task stops', async (t) => {
+  const { world, data, now, runs, begin, playTo, fail } = shop()
+  await begin('aa')
+  playTo('copying save')
+  const lackWith = (freeMiB: number) =>
+    lackWithoutUndo({ ...world, engines: enginesOver(data, freeMiB) } as unknown as World, now(), new AbortController().signal)
+  t.equal(await lackWith(0), undefined, 'the unfinished undo copy gives its room back')
+  fail(true, await lackWith(-150))
+  t.match([now(), runs()], [{ phase: 'failed', reason: 'needs 54 MiB more room' }, true])
 })
 
 t.test('a restore is done when its task waits only for other data', async (t) => {
