@@ -60,6 +60,8 @@ export interface DataSurvey {
   readonly places: readonly ({ readonly usedBytes: number; readonly disk: DiskRoom } | null)[]
   /** The disk of new volumes. */
   readonly engineDisk: DiskRoom
+  /** The node starts no task unless `engineDisk` has this much of `freeBytes`. */
+  readonly startBytes?: number
   /** A running container that mounts a place, and is not a task of this node. */
   readonly stranger?: string
 }

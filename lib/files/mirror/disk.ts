@@ -85,7 +85,11 @@ export function survey(roots: readonly string[], grafts: ReadonlyMap<string, str
 
 function roomAt(path: string | Buffer) {
   const { bavail, blocks, bsize } = statfsSync(path)
-  return { sizeBytes: blocks * bsize, freeBytes: bavail * bsize - Math.min(reserveBytes, (blocks * bsize) / 20) }
+  return { sizeBytes: blocks * bsize, freeBytes: bavail * bsize - reserveOf(blocks * bsize) }
+}
+
+export function reserveOf(sizeBytes: number): number {
+  return Math.min(reserveBytes, sizeBytes / 20)
 }
 
 function nearestOf(root: string): string | Buffer {

@@ -91,6 +91,7 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   surveyData: v.object({
     places: v.array(v.nullable(v.object({ usedBytes: size, disk: room }))),
     engineDisk: room,
+    startBytes: v.exactOptional(v.number()),
     stranger: v.exactOptional(v.pipe(words, v.maxLength(256))),
   }),
   checkCopy: v.nullable(sentence),

@@ -33,7 +33,7 @@ export async function safeguarded(world: World, plan: TransferPlan, present: rea
   if (copy?.places.includes(null)) throw copyIsGone(plan)
   if (target?.stranger !== undefined)
     throw refusal(`the container ${target.stranger} on ${to.nodeName} uses the ${dataWords(name)}; stop it first`)
-  const { fits = 'everything', lackingBytes = 0 } = (copy && target && roomOf(plan, present, copy, target)) ?? {}
+  const { fits = 'everything', lackingBytes = 0 } = roomOf(world, plan, present, [copy, target]) ?? {}
   const lack = `${to.nodeName} needs ${memory(lackingBytes)} more room`
   if (fits === 'nothing')
     throw refusal(
@@ -62,7 +62,7 @@ export async function lackWithoutUndo(world: World, transfer: Transfer, signal: 
     walk(to.node, save.sent),
     walk(to.node, save.received),
   ])
-  const { fits, lackingBytes = 0 } = (copy && target && roomOf(transfer, saved, copy, target)) ?? {}
+  const { fits, lackingBytes = 0 } = roomOf(world, transfer, saved, [copy, target]) ?? {}
   const moreBytes = (undo?.places ?? []).reduce((left, place) => left - (place?.usedBytes ?? 0), lackingBytes)
   if (fits !== 'nothing' || moreBytes <= 0) return undefined
   return `${to.nodeName} needs ${memory(moreBytes)} more room on its disk for the new data; free some space there`
@@ -111,17 +111,22 @@ async function survey(
   return await world.engines.within(withinMs, ask).catch(() => undefined)
 }
 
+/** Undefined if a size is unknown. A copy that could not be surveyed counts with its recorded size, if it has one part. */
 function roomOf(
+  { store }: World,
   plan: TransferPlan,
   present: readonly string[],
-  copy: DataSurvey,
-  { places, engineDisk }: DataSurvey,
-): RestoreRoom {
+  [copy, target]: readonly (DataSurvey | undefined)[],
+): RestoreRoom | undefined {
+  const { kind, sources = [], sizeBytes = 0 } = store.view().spare(plan.spare ?? '') ?? {}
+  if (target === undefined || (copy === undefined && sources.length !== 1)) return undefined
+  const { places, engineDisk, startBytes = 0 } = target
   const parts = plan.parts.map(({ source }, index) => {
     const { usedBytes: oldBytes = 0, disk = engineDisk } = places[present.indexOf(source)] ?? {}
-    return { oldBytes, newBytes: copy.places[index]?.usedBytes ?? 0, disk }
+    return { oldBytes, newBytes: copy?.places[index]?.usedBytes ?? sizeBytes, disk }
   })
-  return roomForRestore({ parts, engineDisk, isRemote: plan.from.node !== plan.to.node })
+  const freedBytes = kind === 'upload' ? sizeBytes : 0
+  return roomForRestore({ parts, engineDisk, isRemote: plan.from.node !== plan.to.node, startBytes: startBytes - freedBytes })
 }
 
 function copyIsGone({ spare, from, names: [name = ''] }: TransferPlan): Error {

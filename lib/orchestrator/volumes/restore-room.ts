@@ -10,6 +10,8 @@ export interface RestoreSizes {
   readonly engineDisk: Disk
   /** The copy is on another node. */
   readonly isRemote: boolean
+  /** What must be free on the engine's disk at the end, so that the tasks can start. */
+  readonly startBytes?: number
 }
 
 export interface RestoreRoom {
@@ -22,22 +24,25 @@ export interface RestoreRoom {
 /** A receiver wants some free space even while it overwrites, and its container takes a little. */
 const marginBytes = 4 * 1024 * 1024
 
-export function roomForRestore({ parts, engineDisk, isRemote }: RestoreSizes): RestoreRoom {
+export function roomForRestore({ parts, engineDisk, isRemote, startBytes = 0 }: RestoreSizes): RestoreRoom {
   const total = (key: 'oldBytes' | 'newBytes', some = parts): number => some.reduce((sum, part) => sum + part[key], 0)
-  const lackingOn = ({ sizeBytes, freeBytes }: Disk, copiesBytes: number): number => {
+  const lackingOn = ({ sizeBytes, freeBytes }: Disk, stagedBytes: number, undoBytes: number): number => {
     const here = parts.filter(({ disk }) => disk.sizeBytes === sizeBytes)
-    const copies = sizeBytes === engineDisk.sizeBytes ? copiesBytes : 0
+    const isEngines = sizeBytes === engineDisk.sizeBytes
+    const copies = isEngines ? stagedBytes + undoBytes : 0
     const [written, growth] = [total('newBytes', here), total('newBytes', here) - total('oldBytes', here)]
     // The copies are written before the old data frees any room.
-    const needed = copies > 0 ? copies + Math.max(0, growth) : growth
+    const peak = copies > 0 ? copies + Math.max(0, growth) : growth
+    const needed = isEngines && undoBytes + growth > 0 ? Math.max(peak, undoBytes + growth + startBytes) : peak
     return copies + written === 0 ? 0 : needed + Math.min(marginBytes, copies + written) - freeBytes
   }
-  const lackingFor = (copiesBytes: number): number =>
-    Math.ceil(Math.max(0, ...[engineDisk, ...parts.map(({ disk }) => disk)].map((disk) => lackingOn(disk, copiesBytes))))
-  const stagedBytes = isRemote ? total('newBytes') : 0
-  const lackingBytes = lackingFor(stagedBytes + total('oldBytes'))
+  const disks = [engineDisk, ...parts.map(({ disk }) => disk)]
+  const lackingFor = (stagedBytes: number, undoBytes: number): number =>
+    Math.ceil(Math.max(0, ...disks.map((disk) => lackingOn(disk, stagedBytes, undoBytes))))
+  const [stagedBytes, undoBytes] = [isRemote ? total('newBytes') : 0, total('oldBytes')]
+  const lackingBytes = lackingFor(stagedBytes, undoBytes)
   if (lackingBytes === 0) return { fits: 'everything', lackingBytes }
-  if (lackingFor(stagedBytes) === 0) return { fits: 'no-undo', lackingBytes }
-  if (lackingFor(total('oldBytes')) === 0) return { fits: 'unstaged', lackingBytes }
-  return lackingFor(0) === 0 ? { fits: 'in-place', lackingBytes } : { fits: 'nothing', lackingBytes: lackingFor(0) }
+  if (lackingFor(stagedBytes, 0) === 0) return { fits: 'no-undo', lackingBytes }
+  if (lackingFor(0, undoBytes) === 0) return { fits: 'unstaged', lackingBytes }
+  return lackingFor(0, 0) === 0 ? { fits: 'in-place', lackingBytes } : { fits: 'nothing', lackingBytes: lackingFor(0, 0) }
 }

@@ -260,3 +260,12 @@ t.test('as room shrinks, a restore keeps each safeguard that still fits', async 
   t.equal(fits(-20, 100, 10, false), 'no-undo', 'smaller data frees a full disk')
   t.equal(fits(1_000, 100, 200, true, { sizeBytes: 2, freeBytes: 0 }), 'nothing', 'a directory may have a disk of its own')
 })
+
+t.test('a restore leaves the room without which the node starts no task', async (t) => {
+  const fits = (freeMiB: number) => {
+    const disk = { sizeBytes: 1, freeBytes: freeMiB * mebibyte }
+    const parts = [{ oldBytes: 20 * mebibyte, newBytes: 30 * mebibyte, disk }]
+    return roomForRestore({ parts, engineDisk: disk, isRemote: false, startBytes: 30 * mebibyte }).fits
+  }
+  t.same([70, 50, 40].map(fits), ['everything', 'no-undo', 'nothing'])
+})

@@ -2,10 +2,12 @@
 
 import { changesIn, Refusal } from '../../../files/mirror/changes.js'
 import type { RootLook } from '../../../files/mirror/commands.js'
+import { reserveOf } from '../../../files/mirror/disk.js'
 import { copyVolumeOf, noteVolumeOf } from '../../../model/copy-volume.js'
 import { isWithin } from '../../../model/transfer.js'
 import { isPath } from '../../../model/volume.js'
 import type { DataCalls, DataPlace, DataSurvey } from '../../engine-data.js'
+import { freeBytesMin } from '../engine-watch.js'
 import { label, volumeLabel } from '../labels.js'
 import { removeVolume } from '../volume-mounts.js'
 import { Incoming } from './incoming.js'
@@ -88,7 +90,8 @@ export class DockerData {
     const stranger = (await containersAt(engine, places, 'any')).find(({ Labels }) => Labels?.[label.node] !== node)
     // The engine's volumes may have a disk of their own.
     const engineDisk = found.places[places.findIndex(({ source }) => volumeAt(source))]?.disk ?? found.engineDisk
-    return { ...found, engineDisk, ...(stranger && { stranger: nameOf(stranger) }) }
+    const startBytes = engineDisk.sizeBytes === found.engineDisk.sizeBytes ? freeBytesMin - reserveOf(engineDisk.sizeBytes) : 0
+    return { ...found, engineDisk, startBytes, ...(stranger && { stranger: nameOf(stranger) }) }
   }
 
   async #check(places: readonly DataPlace[], signal: AbortSignal): Promise<string | null> {
