@@ -7,6 +7,8 @@ export interface MeasuredData {
   readonly sizeBytes?: number
   /** The ids of the services that have a container that may write the data. Those of `default` may be left out. */
   readonly writers: readonly string[]
+  /** The ids of their tasks that had no part in the last change of the size. */
+  readonly idleTasks?: readonly string[]
 }
 
 export interface DiskReport {

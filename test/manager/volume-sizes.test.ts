@@ -1,9 +1,13 @@
 /** What the leader makes of the sizes that nodes report. */
 import t from 'tap'
 import { measuredOps } from '../../lib/manager/disks/sizes.js'
+import type { Facts } from '../../lib/manager/problems/facts.js'
+import { findUnmeasured } from '../../lib/manager/problems/of-disks.js'
+import { taskId } from '../../lib/model/task.js'
 import { operationOf } from '../../lib/store/command.js'
 import { volumeBytesIn } from '../../lib/store/nouns/disk/queries.js'
-import { BenchCluster } from '../orchestrator/bench-cluster.js'
+import { BenchCluster, specOf } from '../orchestrator/bench-cluster.js'
+import { mounting } from '../scheduler/data-cluster.js'
 
 const create = { op: 'namespace.create', id: 'team00000000', name: 'team', labels: {} } as const
 const scope = 'skein-ns.team.team00000000.'
@@ -14,7 +18,7 @@ function site() {
   cluster.apply(create)
   const report = (node: string, bindings: readonly string[], sizes: Readonly<Record<string, number | undefined>>): number => {
     const data = Object.entries(sizes).map(([source, sizeBytes]) => ({ source, writers: [], ...(sizeBytes && { sizeBytes }) }))
-    const ops = measuredOps(cluster.tables, node, bindings, { data, fillers: [] })
+    const ops = measuredOps(cluster.tables, node, bindings, { data, fillers: [] }, cluster.nowMs)
     if (ops.length > 0) cluster.apply(...ops)
     return ops.length
   }
@@ -50,4 +54,32 @@ t.test('the quota needs level 6', async (t) => {
   const op = { ...create, settings: { quota: { volumeBytes: 1 } } }
   t.same(operationOf(op).needs?.(op), { what: 'the quota volumeBytes', level: 6 })
   t.equal(operationOf(create).needs?.(create), undefined)
+})
+
+t.test('data that a quota cannot count is a problem', async (t) => {
+  const { cluster, a, report, bind } = site()
+  const titles = () => Array.from(findUnmeasured({ view: cluster.tables } as unknown as Facts), ({ title }) => title)
+  const name = `${scope}rows`
+  bind(name, a)
+  t.same(titles(), [])
+  cluster.apply({ op: 'namespace.update', name: 'team', labels: {}, settings: { quota: { volumeBytes: 1 } } })
+  t.same(titles(), ['The quota volumeBytes of namespace team does not count the volume rows'])
+  report(a, [name], { [name]: 1 })
+  t.same(titles(), [])
+})
+
+t.test('over the quota, neither an idle task nor the first size of old data stops a service', async (t) => {
+  const { cluster } = site()
+  const [id, source] = ['web000000000', `${scope}rows`]
+  cluster.apply(
+    { op: 'namespace.update', name: 'team', labels: {}, settings: { quota: { volumeBytes: 1 } } },
+    { op: 'service.create', id, namespace: 'team', spec: specOf('web', mounting(1, ['rows'])) },
+  )
+  cluster.settle()
+  const tasks = cluster.tasks(id)
+  const isStopped = (afterMs: number, idleTasks: readonly string[]): boolean => {
+    const report = { data: [{ source, sizeBytes: 2 ** 20, writers: [id], idleTasks }], fillers: [] }
+    return measuredOps(cluster.tables, tasks[0]?.node ?? '', [source], report, cluster.nowMs + afterMs).length > 1
+  }
+  t.same([isStopped(0, []), isStopped(0, tasks.map(taskId)), isStopped(3_600_000, [])], [true, false, false])
 })

@@ -19,16 +19,7 @@ const turns = new WeakMap<object, Promise<unknown>>()
  * the peer may run in a container itself, or the engine in a virtual machine. @see cgroups(7)
  */
 export function cgroupReader(id: string, pid: number, read: Read = readSmallFile): (() => UnitUsage) | undefined {
-  const lines = (read(`/proc/${pid}/cgroup`) ?? '').split('\n').map((line) => /^\d+:([^:]*):(\/.*)/.exec(line) ?? [])
-  const dirOf = (controller: string): string | undefined => {
-    const [, controllers, path = ''] = lines.find(([, each]) => each?.split(',').includes(controller)) ?? []
-    // An init inside the container moves itself into a cgroup below the container's.
-    const parts = path.split('/')
-    const own = parts.findIndex((part) => part.includes(id))
-    return own < 0 || parts.includes('..')
-      ? undefined
-      : `${mount}${controllers && `/${controllers}`}${parts.slice(0, own + 1).join('/')}`
-  }
+  const dirOf = cgroupDirs(id, pid, read)
   const numberIn = (path: string): number | undefined => numberAfter('', ` ${read(path) ?? ''}`)
   const usage = (cpuSeconds: number | undefined, bytes: number | undefined, cacheBytes = 0): UnitUsage =>
     known({ cpuSeconds, memoryBytes: bytes && Math.max(0, bytes - cacheBytes) })
@@ -45,6 +36,40 @@ export function cgroupReader(id: string, pid: number, read: Read = readSmallFile
     const cacheBytes = numberAfter('inactive_file', read(`${unified}/memory.stat`))
     return usage(micros && micros / 1e6, numberIn(`${unified}/memory.current`), cacheBytes)
   }
+}
+
+function cgroupDirs(id: string, pid: number, read: Read): (controller: string) => string | undefined {
+  const lines = (read(`/proc/${pid}/cgroup`) ?? '').split('\n').map((line) => /^\d+:([^:]*):(\/.*)/.exec(line) ?? [])
+  return (controller) => {
+    const [, controllers, path = ''] = lines.find(([, each]) => each?.split(',').includes(controller)) ?? []
+    // An init inside the container moves itself into a cgroup below the container's.
+    const parts = path.split('/')
+    const own = parts.findIndex((part) => part.includes(id))
+    return own < 0 || parts.includes('..')
+      ? undefined
+      : `${mount}${controllers && `/${controllers}`}${parts.slice(0, own + 1).join('/')}`
+  }
+}
+
+/**
+ * A figure that rises by about what a container writes to files. It needs no root. Version 1 does not count buffered writes, so
+ * the page cache stands for them there.
+ */
+export function writtenBytesOf(id: string, pid: number, read: Read = readSmallFile): number | undefined {
+  const dirOf = cgroupDirs(id, pid, read)
+  const [memory, unified] = [dirOf('memory'), dirOf('')]
+  if (memory !== undefined) return numberAfter('total_cache', read(`${memory}/memory.stat`))
+  const [io, stat] = ['io', 'memory'].map((name) => unified && read(`${unified}/${name}.stat`))
+  if (io === undefined || stat === undefined) return undefined
+  // Stacked devices each count the same write.
+  const flushedBytes = Math.max(0, ...Array.from(io.matchAll(/ wbytes=(\d+)/g), ([, digits]) => Number(digits)))
+  return flushedBytes + (numberAfter('file_dirty', stat) ?? 0) + (numberAfter('shmem', stat) ?? 0)
+}
+
+export function processesOf(id: string, pid: number): readonly string[] {
+  const dirOf = cgroupDirs(id, pid, readSmallFile)
+  const dir = dirOf('memory') ?? dirOf('')
+  return (dir && readSmallFile(`${dir}/cgroup.procs`))?.match(/^\d+(?=\n)/gm) ?? []
 }
 
 /** Returns the `usage` of one running container. */

@@ -5,7 +5,6 @@ import { abortable } from '../../base/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import { silentLogger } from '../../base/logger.js'
-import { filledDiskMessage } from '../../model/disk.js'
 import type { HealthCheck } from '../../model/health.js'
 import type { DriverStatus } from '../../model/node.js'
 import { type Scoped, withoutScopes } from '../../model/scope.js'
@@ -247,7 +246,7 @@ class DockerDriver {
           this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
         await this.#rejoin(task, found)
         const unit = this.#unit(task, found.Id, imageHealth)
-        await this.disk.watch(task, found.Id, 'running', () => unit.evict(filledDiskMessage))
+        await this.disk.watch(task, found.Id, 'running', unit)
         units.set(task.id, unit.adopt(found))
       }
     } catch (error) {
@@ -325,7 +324,7 @@ class DockerDriver {
           body: { Container: id, EndpointConfig: endpointOf(network) },
         })
       const unit = this.#unit(task, id, imageHealth)
-      await this.disk.watch(task, id, 'new', () => unit.evict(filledDiskMessage))
+      await this.disk.watch(task, id, 'new', unit)
       signal.throwIfAborted()
       return unit
     } catch (cause) {

@@ -2,7 +2,7 @@
 import type { DiskReport } from '../../drivers/engine-disk.js'
 import type { DataSize, WriteHold } from '../../model/disk.js'
 import { namespaceOf } from '../../model/namespace.js'
-import { isTerminal, type Task } from '../../model/task.js'
+import { isTerminal, type Task, taskId } from '../../model/task.js'
 import { isPath, sourceOf, waitsForData } from '../../model/volume.js'
 import { isMeantToRun } from '../../orchestrator/task-facts.js'
 import type { Op } from '../../store/command.js'
@@ -14,6 +14,7 @@ import { excessOf, mayCleanUp } from './holds.js'
 
 interface Reading extends DataSize {
   readonly writers: readonly string[]
+  readonly idleTasks: readonly string[]
   /** What the tables have. */
   readonly was: { readonly sizeBytes: number; readonly atMs: number } | undefined
 }
@@ -22,6 +23,8 @@ interface Reading extends DataSize {
 const notedShare = 0.01
 /** A new volume takes some blocks before anything is written. */
 const emptyBytes = 64 * 1_024
+/** A first size is growth only for a service this young. Older data gets a first size after a move, or a restore of the cluster. */
+const youngMs = 120_000
 
 /** By node, the names of the bindings that have data there. */
 export function bindingsByNode(view: View): ReadonlyMap<string, readonly string[]> {
@@ -34,7 +37,13 @@ export function bindingsByNode(view: View): ReadonlyMap<string, readonly string[
 }
 
 /** @param bindings Those about which the node was asked. */
-export function measuredOps(view: View, node: string, bindings: readonly string[], report: DiskReport): readonly Op[] {
+export function measuredOps(
+  view: View,
+  node: string,
+  bindings: readonly string[],
+  report: DiskReport,
+  nowMs: number,
+): readonly Op[] {
   const { sizes = [], holds: oldHolds = [] } = view.disk(node) ?? {}
   const readings = readingsOf(view, node, bindings, report)
   const disks = [...[...view.disks()].filter((disk) => disk.node !== node), { node, sizes: readings }]
@@ -44,7 +53,7 @@ export function measuredOps(view: View, node: string, bindings: readonly string[
   const grown = readings.filter(
     ({ name, sizeBytes, was }) => sizeBytes > (was?.sizeBytes ?? emptyBytes) && excessIn(namespaceOfData(view, name)),
   )
-  const { held, ops } = stopWriters(view, node, grown, excessIn)
+  const { held, ops } = stopWriters(view, node, grown, excessIn, nowMs)
   const stillHeld = oldHolds.filter(
     ({ service, cause }) => cause === 'quota' && excessIn(namespaceOf(view.service(service) ?? {})),
   )
@@ -68,12 +77,12 @@ function readingsOf(view: View, node: string, bindings: readonly string[], { dat
   const recorded = new Map(view.disk(node)?.sizes.map((size) => [size.name, size]))
   const bySource = new Map<string, string[]>()
   for (const name of bindings) if (!bySource.get(sourceOf(name))?.push(name)) bySource.set(sourceOf(name), [name])
-  return data.flatMap(({ source, sizeBytes: measured, writers }) => {
+  return data.flatMap(({ source, sizeBytes: measured, writers, idleTasks = [] }) => {
     const names = bySource.get(source) ?? (isPath(source) || occupantOf(view, node, source) ? [] : [source])
     return names.flatMap((name) => {
       const was = recorded.get(name)
       const sizeBytes = measured ?? was?.sizeBytes
-      return sizeBytes === undefined ? [] : { name, sizeBytes, writers, was }
+      return sizeBytes === undefined ? [] : { name, sizeBytes, writers, idleTasks, was }
     })
   })
 }
@@ -84,11 +93,17 @@ function isWorthNoting(view: View, { name, sizeBytes, was }: Reading): boolean {
 }
 
 /** Ended tasks count too, because a short job may never run while its node is asked. */
-function stopWriters(view: View, node: string, grown: readonly Reading[], excessIn: (namespace: string) => string | undefined) {
+function stopWriters(
+  view: View,
+  node: string,
+  grown: readonly Reading[],
+  excessIn: (namespace: string) => string | undefined,
+  nowMs: number,
+) {
   const held = new Set<string>()
   const ops: Op[] = []
   for (const task of grown.length === 0 ? [] : view.tasksOfNode(node)) {
-    const [service, own] = [view.service(task.service), grown.filter((reading) => mayHaveWritten(view, task, reading))]
+    const [service, own] = [view.service(task.service), grown.filter((reading) => mayHaveWritten(view, task, reading, nowMs))]
     if (service === undefined || own.length === 0) continue
     if (!mayCleanUp(service)) held.add(service.id)
     else {
@@ -103,7 +118,9 @@ function stopWriters(view: View, node: string, grown: readonly Reading[], excess
   return { held, ops }
 }
 
-function mayHaveWritten(view: View, task: Task, { name, writers, was }: Reading): boolean {
+function mayHaveWritten(view: View, task: Task, { name, writers, idleTasks, was }: Reading, nowMs: number): boolean {
+  if (idleTasks.includes(taskId(task))) return false
+  if (was === undefined && nowMs - (view.service(task.service)?.createdAtMs ?? 0) > youngMs) return false
   if (namespaceOf(task) !== namespaceOfData(view, name)) return false
   if (isTerminal(task.observed) && task.observedAtMs < (was?.atMs ?? 0)) return false
   return (

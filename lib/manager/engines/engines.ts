@@ -109,7 +109,14 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   discardData: v.null(),
   measureData: v.object({
     data: v.pipe(
-      v.array(v.object({ source: v.pipe(words, v.maxLength(4_096)), sizeBytes: v.exactOptional(size), writers: v.array(words) })),
+      v.array(
+        v.object({
+          source: v.pipe(words, v.maxLength(4_096)),
+          sizeBytes: v.exactOptional(size),
+          writers: v.array(words),
+          idleTasks: v.exactOptional(v.array(words)),
+        }),
+      ),
       v.maxLength(10_000),
     ),
     fillers: v.array(words),

@@ -94,7 +94,7 @@ export class DiskKeeper implements Keeper {
     const copies = new Map<string | undefined, string>()
     for (const spare of view.spares()) {
       const node = nodeOfSpare(view, spare)?.id
-      copies.set(node, `${copies.get(node) ?? view.namespaceCount()} ${spare.id}`)
+      copies.set(node, `${copies.get(node) ?? view.namespaceCount()} ${spare.id} ${spare.expiresAtMs}`)
     }
     for (const node of engines.nodes()) {
       const { id, stateAtMs } = node
@@ -151,7 +151,7 @@ export class DiskKeeper implements Keeper {
     const isAwaited = [...store.view().disks()].some(({ holds }) => holds.length > 0)
     const question = { sources: bindings.map(sourceOf), clusters: lineageOf(store.view()), isAwaited }
     const report = await engines.ask(node, 'measureData', question, askWithinMs, this.#stopping.signal)
-    await this.#submit(measuredOps(store.view(), node, bindings, report))
+    await this.#submit(measuredOps(store.view(), node, bindings, report, store.time.now()))
     // The node itself holds these tasks back, and cannot say why.
     const waiting = report.fillers.length === 0 ? [] : [...store.view().tasksOfNode(node)]
     await this.#submit(

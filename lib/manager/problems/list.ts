@@ -5,7 +5,7 @@ import { inNamespace } from '../../model/namespace.js'
 import { withNamespaceFlag } from '../../model/namespace-flag.js'
 import { type Facts, type Found, joined } from './facts.js'
 import { findBlobs, findCertificates, findTransfers, findVolumes } from './of-data.js'
-import { findDisks, findEarlierData } from './of-disks.js'
+import { findDisks, findEarlierData, findUnmeasured } from './of-disks.js'
 import { findDuties } from './of-duties.js'
 import { findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
 import { findPurges } from './of-purges.js'
@@ -58,6 +58,7 @@ export function findAll(facts: Facts): readonly Found[] {
     ...findTransfers(facts),
     ...findVolumes(facts),
     ...findDisks(facts),
+    ...findUnmeasured(facts),
     ...findEarlierData(facts),
     ...findPurges(facts),
     ...findBlobs(facts),

@@ -3,8 +3,12 @@
 import { listOf } from '../../model/host-measures.js'
 import { namespaceOf, qualifiedName } from '../../model/namespace.js'
 import type { Task } from '../../model/task.js'
+import { dataWords } from '../../model/volume.js'
+import { quotaOf } from '../../store/nouns/namespace/quotas.js'
+import { namespaceOfData } from '../../store/nouns/volume/queries.js'
 import { earlierData } from '../disks/earlier.js'
 import { excessOf, holdsOn, remedyOf } from '../disks/holds.js'
+import { bindingsByNode } from '../disks/sizes.js'
 import { type Facts, type Found, joined } from './facts.js'
 
 export function* findDisks({ view }: Facts): Generator<Found> {
@@ -37,8 +41,31 @@ export function* findDisks({ view }: Facts): Generator<Found> {
       severity: 'warning',
       title: `Namespace ${name} is over its quota volumeBytes`,
       detail: joined(excess, stopped.length > 0 && `stopped: ${listOf([...new Set(stopped)])}`),
-      remedy: remedyOf('quota', stopped[0] ?? 'SERVICE'),
+      remedy: remedyOf('quota', (stopped.length === 1 && stopped[0]) || 'SERVICE'),
       scope: name,
+    }
+  }
+}
+
+/** A quota counts data without a size as empty. */
+export function* findUnmeasured({ view }: Facts): Generator<Found> {
+  for (const [id, names] of bindingsByNode(view)) {
+    const node = view.node(id)
+    const measured = new Set(view.disk(id)?.sizes.map(({ name }) => name))
+    for (const name of node?.state === 'ready' ? names.filter((each) => !measured.has(each)) : []) {
+      const scope = namespaceOfData(view, name)
+      if (quotaOf(view, scope, 'volumeBytes') === undefined || view.volume(name)?.awaits === 'creation') continue
+      yield {
+        id: `volume/${name}/unmeasured`,
+        kind: 'volume',
+        severity: 'warning',
+        title: `The quota volumeBytes of namespace ${scope} does not count the ${dataWords(name)}`,
+        detail: `${node?.name} reports no size for it`,
+        remedy: 'check that the data exists, and that the peer there is upgraded, may read the data, and has the program du',
+        scope,
+        // The first walk of a large volume takes minutes.
+        graceMs: 300_000,
+      }
     }
   }
 }

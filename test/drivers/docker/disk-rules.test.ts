@@ -1,5 +1,7 @@
 import t from 'tap'
-import { fillersAmong, pausesAfter } from '../../../lib/drivers/docker/disk/rules.js'
+import { writtenBytesOf } from '../../../lib/drivers/docker/container-usage.js'
+import { Bystanders } from '../../../lib/drivers/docker/disk/bystanders.js'
+import { blameAmong, pausesAfter } from '../../../lib/drivers/docker/disk/rules.js'
 
 const mebibyte = 1024 ** 2
 
@@ -27,10 +29,56 @@ t.test('only those who fill a disk that is nearly full are stopped', async (t) =
     ['room returns', 100, 200, 200, { a: 50 }, []],
     ['a first measurement is no growth', 600, 500, 200, { new: 5_000 }, []],
   ]
+  const taken = new Map(writers.map(({ name }) => [name, 1_000 * mebibyte]))
   for (const [what, from, to, ms, sizes, expected] of cases)
     t.same(
-      fillersAmong(writers, sample(0, from, { a: 0, b: 9_000 }), sample(ms, to, sizes)).map(({ name }) => name),
+      blameAmong(writers, sample(0, from, { a: 0, b: 9_000 }), sample(ms, to, sizes), taken).fillers.map(({ name }) => name),
       expected,
       what,
     )
+
+  const stops: string[] = []
+  let [last, blame] = [sample(0, 2_000, { a: 0, b: 0 }), blameAmong(writers, sample(0, 0, {}), sample(0, 0, {}), taken)]
+  for (const [at, b] of [0, 60, 120, 180, 240, 300].entries()) {
+    const now = sample(60_000 * (at + 1), 500 - b, { a: 1_500, b })
+    blame = blameAmong(writers, last, now, blame.taken)
+    stops.push(blame.fillers.map(({ name }) => name).join())
+    last = now
+  }
+  t.same(stops, ['a', '', '', '', '', 'b'], 'after a filler, a database may take half of the rest')
+})
+
+t.test('a container that only mounts a growing volume is spared, if another explains the growth', async (t) => {
+  const bystanders = new Bystanders()
+  const sharer = (name: string, bytes?: number) => ({
+    container: name,
+    task: { service: name },
+    sources: ['files'],
+    writtenBytes: () => bytes,
+  })
+  const spared = (sizeBytes: number, written: Readonly<Record<string, number | undefined>>) => {
+    const all = Object.entries(written).map(([name, bytes]) => sharer(name, bytes))
+    bystanders.update(new Map([['files', sizeBytes]]), all)
+    return all.filter((each) => bystanders.has('files', each)).map(({ container }) => container)
+  }
+  t.same(spared(100, { web: 1, up: 100 }), ['web'])
+  t.same(spared(200, { web: 50, up: 150 }), [], 'both write')
+  t.same(spared(300, { web: 50, up: 150 }), [], 'no counter has seen the write')
+  t.same(spared(400, { web: undefined, up: 250 }), [], 'a counter cannot be read')
+  bystanders.ended(sharer('up'))
+  t.same(spared(500, { web: 0 }), ['web'], 'the last writes of a task that has ended')
+  bystanders.ended(sharer('up'))
+  t.same(spared(600, { web: 0 }), [], 'tasks that keep ending shield nobody')
+})
+
+t.test('a cgroup of version 2 counts flushed and dirty bytes', async (t) => {
+  const files: Record<string, string> = {
+    '/proc/7/cgroup': '0::/docker-abc.scope\n',
+    '/sys/fs/cgroup/docker-abc.scope/io.stat': '8:0 rbytes=9000 wbytes=100 rios=1\n253:0 rbytes=9000 wbytes=100 rios=1\n',
+    '/sys/fs/cgroup/docker-abc.scope/memory.stat': 'file 9000\nshmem 3\nfile_dirty 20\nshmem_thp 0\n',
+  }
+  t.same(
+    [7, 8].map((pid) => writtenBytesOf('abc', pid, (path) => files[path])),
+    [123, undefined],
+  )
 })

@@ -5,13 +5,17 @@ import { noteLabel, noteVolumeOf } from '../../../model/copy-volume.js'
 import { ownerOf } from '../../../model/scope.js'
 import type { Assigned } from '../../driver.js'
 import type { EngineStore } from '../../engine-store.js'
+import type { Engine } from '../engine.js'
 import { volumeLabel } from '../labels.js'
+import { Bystanders } from './bystanders.js'
+import { byteGauge, inodeGauge } from './gauges.js'
 import { DiskGuard, type GuardWorld } from './guard.js'
 import { Meter } from './meter.js'
 import { Reserve } from './reserve.js'
-import { type Writer, writerOf } from './writers.js'
+import { type WatchedUnit, type Writer, writerOf } from './writers.js'
 
-interface DiskWorld extends Pick<GuardWorld, 'engine' | 'logger' | 'root'> {
+interface DiskWorld extends Pick<GuardWorld, 'logger' | 'root'> {
+  readonly engine: Engine
   /** On the disk of the peer's log. */
   readonly dir: string | undefined
   cluster(): string
@@ -21,24 +25,27 @@ export class EngineDisk {
   readonly #world: DiskWorld
   readonly #closing = new AbortController()
   readonly #meter: Meter
-  readonly #guard: DiskGuard
+  readonly #guards: readonly DiskGuard[]
+  readonly #bystanders = new Bystanders()
   readonly #reserve: Reserve | undefined
   /** By task. */
   readonly #writers = new Map<string, Writer>()
 
   readonly calls: ReturnType<NonNullable<EngineStore['disk']>> = {
     measureData: async (question) => {
-      const writers = new Map<string, Set<string>>()
-      for (const { task, trees } of this.#writers.values())
-        for (const { source } of trees) writers.set(source, (writers.get(source) ?? new Set<string>()).add(task.service))
+      const writers = new Map<string, Writer[]>()
+      for (const writer of this.#writers.values())
+        for (const { source } of writer.trees) if (!writers.get(source)?.push(writer)) writers.set(source, [writer])
       const written = [...writers.keys()].filter((source) => ownerOf(source).namespace !== undefined)
       const sizes = await this.#meter.read({ ...question, sources: [...new Set([...question.sources, ...written])].sort() })
+      this.#bystanders.update(new Map(Array.from(sizes, ([source, bytes = 0]) => [source, bytes])), [...this.#writers.values()])
       const data = Array.from(sizes, ([source, sizeBytes]) => ({
         source,
         ...(sizeBytes !== undefined && { sizeBytes }),
-        writers: [...(writers.get(source) ?? [])],
+        writers: [...new Set(writers.get(source)?.map(({ task }) => task.service))],
+        idleTasks: writers.get(source)?.flatMap((each) => (this.#bystanders.has(source, each) ? each.task.id : [])) ?? [],
       }))
-      return { data, fillers: this.#guard.fillers }
+      return { data, fillers: this.#guards.flatMap(({ fillers }) => fillers) }
     },
     noteCopy: async ({ id, note }, signal) => {
       const body = { Name: noteVolumeOf(id), Labels: { [volumeLabel.cluster]: this.#world.cluster(), [noteLabel]: note } }
@@ -52,20 +59,23 @@ export class EngineDisk {
     this.#world = world
     this.#reserve = world.dir === undefined ? undefined : new Reserve(world.dir)
     this.#meter = new Meter(world.engine, closing)
-    this.#guard = new DiskGuard({ ...world, closing, reserve: this.#reserve })
+    this.#guards = [
+      new DiskGuard({ ...world, closing, gauge: byteGauge(world.engine, closing), reserve: this.#reserve }),
+      ...(process.getuid?.() === 0 ? [new DiskGuard({ ...world, closing, gauge: inodeGauge(closing) })] : []),
+    ]
   }
 
   async awaitRoom(task: Assigned, signal: AbortSignal): Promise<void> {
-    if (task.spec.namespace !== undefined) await this.#guard.awaitRoom(task, signal)
+    if (task.spec.namespace !== undefined) for (const guard of this.#guards) await guard.awaitRoom(task, signal)
   }
 
   /** Tasks of `default` are the admin's own, and are never stopped. Never rejects. */
-  async watch(task: Assigned, container: string, state: 'new' | 'running', kill: Writer['kill']): Promise<void> {
+  async watch(task: Assigned, container: string, state: 'new' | 'running', unit: WatchedUnit): Promise<void> {
     if (task.spec.namespace === undefined) return
     try {
-      const writer = await writerOf(this.#world.engine, task, container, kill)
+      const writer = await writerOf(this.#world.engine, this.#world.root() ?? '', task, container, unit)
       this.#writers.set(task.id, writer)
-      await this.#guard.watch(writer, state)
+      await Promise.all(this.#guards.map((guard) => guard.watch(writer, state)))
     } catch (error) {
       this.#world.logger.warn({ task: task.id, why: messageOf(error) }, "could not watch a task's use of the disk")
     }
@@ -76,6 +86,7 @@ export class EngineDisk {
     if (writer === undefined) return
     writer.hasEnded = true
     this.#writers.delete(task)
+    this.#bystanders.ended(writer)
     // The task may have cleaned up, and others may wait for the new size.
     this.#meter.expire(writer.trees.map(({ source }) => source))
   }
@@ -83,7 +94,7 @@ export class EngineDisk {
   /** The next start may need the reserve's room. */
   async close(): Promise<void> {
     this.#closing.abort()
-    await this.#guard.ended
+    for (const guard of this.#guards) await guard.ended
     await this.#reserve?.release()
   }
 }

@@ -1,16 +1,18 @@
 /** Stops the tenant's task that fills the engine's disk, and lets its successors wait for room. It needs no leader. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '../../../base/logger.js'
-import type { Engine } from '../engine.js'
-import { type Reserve, roomAt } from './reserve.js'
-import { fillersAmong, isRoomy, isSampleDue, type Room, resumeBytesAfter, type Sample } from './rules.js'
-import { measureAll, type Writer } from './writers.js'
+import { Bystanders } from './bystanders.js'
+import type { Gauge } from './gauges.js'
+import type { Reserve } from './reserve.js'
+import { blameAmong, isRoomy, isSampleDue, type Room, resumeBytesAfter, type Sample } from './rules.js'
+import type { Sizes } from './sizes.js'
+import type { Writer } from './writers.js'
 
 export interface GuardWorld {
-  readonly engine: Engine
+  readonly gauge: Gauge
   readonly logger: Logger
   readonly closing: AbortSignal
-  readonly reserve: Reserve | undefined
+  readonly reserve?: Reserve | undefined
   /** The engine's directory. Undefined while the engine does not answer. */
   root(): string | undefined
 }
@@ -22,11 +24,13 @@ const baselineWithinMs = 2_000
 
 export class DiskGuard {
   readonly #world: GuardWorld
-  /** An ended writer stays until the next sample, because a task that fills the disk often exits over that. */
+  /** An ended writer stays for one look, because a task that fills the disk often exits over that. Later growth may be a restore. */
   readonly #writers = new Set<Writer>()
   /** By service. */
   readonly #holds = new Map<string, { readonly program: string; resumeBytes: number }>()
   #last: (Sample & { readonly sizes: Map<string, number> }) | undefined
+  readonly #bystanders = new Bystanders()
+  #taken: Sizes = new Map()
   #loop: Promise<void> | undefined
 
   constructor(world: GuardWorld) {
@@ -58,16 +62,15 @@ export class DiskGuard {
     if (state === 'new') await Promise.race([baseline, sleep(baselineWithinMs, undefined, { ref: false })])
   }
 
-  async #takeBaseline({ trees, container }: Writer, state: 'new' | 'running'): Promise<void> {
-    const { engine, closing, reserve } = this.#world
+  async #takeBaseline(writer: Writer, state: 'new' | 'running'): Promise<void> {
+    const { gauge, reserve } = this.#world
     const room = await this.#room()
     if (room === undefined || isRoomy(room)) return
     this.#last ??= { ...room, atMs: performance.now(), sizes: new Map() }
     const { sizes } = this.#last
-    if (state === 'new') sizes.set(container, 0)
-    const unknown = trees.filter(({ source }) => !sizes.has(source))
-    for (const [source, sizeBytes] of await measureAll(engine, unknown, state === 'new' ? [] : [container], closing))
-      sizes.set(source, sizeBytes)
+    if (state === 'new') sizes.set(writer.container, 0)
+    const unknown = writer.guarded.filter(({ source }) => !sizes.has(source))
+    for (const [source, sizeBytes] of await gauge.measure(unknown, state === 'new' ? [] : [writer])) sizes.set(source, sizeBytes)
     await reserve?.take()
   }
 
@@ -76,38 +79,45 @@ export class DiskGuard {
     while (!signal.aborted) {
       const pauseMs = this.#last === undefined ? lookMs.roomy : lookMs.low
       await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
+      const ended = [...this.#writers].filter(({ hasEnded }) => hasEnded)
       const room = signal.aborted ? undefined : await this.#room()
       if (room !== undefined)
         for (const [service, { resumeBytes }] of this.#holds) if (room.freeBytes >= resumeBytes) this.#holds.delete(service)
       if (room === undefined || isRoomy(room)) {
         this.#last = undefined
-        for (const writer of this.#writers) if (writer.hasEnded) this.#forget(writer)
+        this.#taken = new Map()
       } else if (this.#last === undefined || isSampleDue(this.#last, room)) await this.#judge(room)
+      for (const writer of ended) this.#forget(writer)
     }
   }
 
   async #judge(before: Room): Promise<void> {
-    const { engine, closing, reserve } = this.#world
+    const { gauge, reserve } = this.#world
     const writers = [...this.#writers]
-    const ended = writers.filter(({ hasEnded }) => hasEnded)
-    const containers = writers.flatMap(({ container, hasEnded }) => (hasEnded ? [] : container))
-    const sizes = await measureAll(
-      engine,
-      writers.flatMap(({ trees }) => trees),
-      containers,
-      closing,
-    )
+    const trees = new Map(writers.flatMap(({ guarded }) => guarded.map((tree) => [tree.source, tree])))
+    const running = writers.filter(({ hasEnded }) => !hasEnded)
+    const sizes = await gauge.measure([...trees.values()], running)
     const now = { ...((await this.#room()) ?? before), atMs: performance.now(), sizes }
-    const fillers = this.#last === undefined ? [] : fillersAmong(writers, this.#last, now)
+    const fillers = this.#fillersAmong(writers, now)
     await Promise.all(fillers.map((writer) => this.#stop(writer, now)))
     await reserve?.releaseIfNeeded()
     const after = (await this.#room()) ?? now
     for (const { task } of fillers)
       this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(after) })
-    for (const writer of ended) this.#forget(writer)
     // What was written during the walks may be missing from `sizes`, so the next sample must count it as lost too.
     this.#remember({ ...now, freeBytes: Math.max(before.freeBytes, after.freeBytes) })
     await reserve?.take()
+  }
+
+  #fillersAmong(writers: readonly Writer[], now: Sample): readonly Writer[] {
+    this.#bystanders.update(now.sizes, writers)
+    const active = writers.map((each) => ({
+      ...each,
+      sources: each.sources.filter((source) => !this.#bystanders.has(source, each)),
+    }))
+    const { fillers, taken } = blameAmong(active, this.#last ?? now, now, this.#taken)
+    this.#taken = taken
+    return fillers
   }
 
   async #stop({ task, kill }: Writer, room: Room): Promise<void> {
@@ -128,12 +138,13 @@ export class DiskGuard {
 
   #forget(writer: Writer): void {
     this.#writers.delete(writer)
+    this.#bystanders.ended(writer)
     this.#last?.sizes.delete(writer.container)
   }
 
   async #room(): Promise<Room | undefined> {
     const root = this.#world.root()
-    return root === undefined ? undefined : await roomAt(root)
+    return root === undefined ? undefined : await this.#world.gauge.roomAt(root)
   }
 }
 

@@ -28,7 +28,7 @@ export class Reserve {
     if (this.#isTaken) return
     await mkdir(this.#dir, { recursive: true, mode: 0o700 }).catch(() => undefined) // then it has no room below
     const room = await roomAt(this.#dir)
-    if (room === undefined || isRoomy(room) || room.freeBytes < 4 * floorOf(room)) return
+    if (room === undefined || isRoomy(room) || room.freeBytes < 2 * floorOf(room) + reserveBytesMax) return
     this.#isTaken = true
     // A compressing file system would store no zeros.
     const blocks = new Array<Buffer>(Math.floor(Math.min(reserveBytesMax, floorOf(room)) / mebibyte)).fill(randomBytes(mebibyte))

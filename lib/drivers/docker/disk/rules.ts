@@ -43,21 +43,42 @@ export function isSampleDue(last: Room, { freeBytes }: Room): boolean {
 /** A measurement and a kill take about this long, so a fast writer is stopped above the floor. */
 const reactionMs = 2_000
 
-/** The writers to stop. Nobody is stopped for what the host or `default` writes, or for being large without growing. */
-export function fillersAmong<Writer extends { readonly sources: readonly string[] }>(
+export interface Blame<Writer> {
+  readonly fillers: readonly Writer[]
+  /** By source, its growth in the unbroken run of samples in which its writers took most of the lost room. */
+  readonly taken: Sizes
+}
+
+/**
+ * A filler has taken more room than is left. So nobody is stopped for being large, or for ordinary growth on a disk that another
+ * has filled.
+ */
+export function blameAmong<Writer extends { readonly sources: readonly string[] }>(
   writers: readonly Writer[],
   last: Sample,
   now: Sample,
-): readonly Writer[] {
+  takenBefore: Sizes,
+): Blame<Writer> {
   const [floor, lostBytes] = [floorOf(now), last.freeBytes - now.freeBytes]
-  const aheadBytes = Math.min(floor, (lostBytes * reactionMs) / Math.max(1, now.atMs - last.atMs))
-  if (lostBytes <= 0 || now.freeBytes - aheadBytes >= floor) return []
   const grown = (source: string): number =>
     Math.max(0, (now.sizes.get(source) ?? 0) - (last.sizes.get(source) ?? Number.POSITIVE_INFINITY))
-  const growthOf = (sources: readonly string[]): number => [...new Set(sources)].reduce((sum, source) => sum + grown(source), 0)
-  if (growthOf(writers.flatMap(({ sources }) => sources)) < lostBytes / 3) return []
-  const most = Math.max(...writers.map(({ sources }) => growthOf(sources)))
-  return writers.filter(({ sources }) => growthOf(sources) >= most / 2)
+  if (lostBytes <= 0 || sumOf(writers, grown) < lostBytes / 3) return { fillers: [], taken: new Map() }
+  const most = Math.max(...writers.map((writer) => sumOf([writer], grown)))
+  const suspects = writers.filter((writer) => sumOf([writer], grown) >= most / 2)
+  const takenBy = (source: string): number => (takenBefore.get(source) ?? 0) + grown(source)
+  const aheadBytes = (lostBytes * reactionMs) / Math.max(1, now.atMs - last.atMs)
+  const isFiller = (writer: Writer): boolean => {
+    const limitBytes = Math.min(floor, sumOf([writer], takenBy))
+    // A short burst says little about the next seconds, so it is expected to repeat at most once.
+    return now.freeBytes - Math.min(limitBytes, aheadBytes) < limitBytes
+  }
+  const taken = new Map(suspects.flatMap(({ sources }) => sources.map((source) => [source, takenBy(source)])))
+  return { fillers: suspects.filter(isFiller), taken }
+}
+
+/** A shared source counts once. */
+function sumOf(writers: readonly { readonly sources: readonly string[] }[], bytesOf: (source: string) => number): number {
+  return [...new Set(writers.flatMap(({ sources }) => sources))].reduce((sum, source) => sum + bytesOf(source), 0)
 }
 
 /** The free bytes at which a service may write again that was stopped with this room left. */

@@ -1,6 +1,6 @@
 /** The ways to learn how much room data takes. Each leaves out what it cannot measure, and never rejects. */
 import { spawn } from 'node:child_process'
-import { access } from 'node:fs/promises'
+import { access, readdir, readlink, stat, statfs } from 'node:fs/promises'
 import type { Engine } from '../engine.js'
 
 export type Sizes = ReadonlyMap<string, number>
@@ -26,10 +26,15 @@ export async function canWalk({ path }: Tree): Promise<boolean> {
 }
 
 /** `du` keeps the walk off the threads that write the log. It counts hard links once, and no holes. */
-export function sizeOfTree({ source, path }: Tree, signal: AbortSignal): Promise<Sizes> {
+export function sizeOfTree({ source, path }: Tree, signal: AbortSignal, unit = { flag: '-k', bytes: 1_024 }): Promise<Sizes> {
   return new Promise<Sizes>((resolve, reject) => {
     const env = { PATH: '/usr/bin:/bin:/run/current-system/sw/bin', LC_ALL: 'C' }
-    const du = spawn('du', ['-skxH', path], { env, signal, timeout: measureWithinMs, stdio: ['ignore', 'pipe', 'pipe'] })
+    const du = spawn('du', ['-sxH', unit.flag, path], {
+      env,
+      signal,
+      timeout: measureWithinMs,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    })
     let [output, isDenied] = ['', false]
     du.on('error', reject)
     du.stdout.on('data', (chunk: Buffer) => {
@@ -39,7 +44,9 @@ export function sizeOfTree({ source, path }: Tree, signal: AbortSignal): Promise
     du.stderr.on('data', (chunk: Buffer) => {
       isDenied ||= chunk.includes(': Permission denied\n')
     })
-    du.on('close', () => resolve(new Map(isDenied || !/^\d/.test(output) ? [] : [[source, Number.parseInt(output, 10) * 1_024]])))
+    du.on('close', () =>
+      resolve(new Map(isDenied || !/^\d/.test(output) ? [] : [[source, Number.parseInt(output, 10) * unit.bytes]])),
+    )
   }).catch(() => new Map())
 }
 
@@ -51,9 +58,32 @@ export async function sizesByEngine(engine: Engine, signal: AbortSignal): Promis
   return new Map(Volumes?.flatMap(({ Name, UsageData }) => (UsageData && UsageData.Size >= 0 ? [[Name, UsageData.Size]] : [])))
 }
 
-/** What a container has written outside its mounts, under the container's id. */
-export async function sizeOfLayer(engine: Engine, container: string, signal: AbortSignal): Promise<Sizes> {
+/** What a container has written outside its mounts. */
+export async function sizeOfLayer(engine: Engine, container: string, signal: AbortSignal): Promise<number | undefined> {
   const request = { query: { size: true }, signal }
   const found = await engine.read<{ SizeRw?: number }>(`/containers/${container}/json`, request).catch(() => undefined)
-  return new Map(found?.SizeRw === undefined || found.SizeRw < 0 ? [] : [[container, found.SizeRw]])
+  return found?.SizeRw === undefined || found.SizeRw < 0 ? undefined : found.SizeRw
+}
+
+/** The deleted files that these processes hold open on the disk of `dir`. Servers such as nginx buffer uploads in those. */
+export async function deletedBytesOf(pids: readonly string[], dir: string): Promise<number> {
+  const byFile = new Map<string, number>()
+  for (const pid of pids)
+    for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
+      const path = `/proc/${pid}/fd/${fd}`
+      if (!/^\/(?!memfd:).* \(deleted\)$/s.test(await readlink(path).catch(() => '')) || (await liesElsewhere(path, dir)))
+        continue
+      const file = await stat(path).catch(() => undefined)
+      if (file !== undefined) byFile.set(`${file.dev} ${file.ino}`, file.blocks * 512)
+    }
+  return [...byFile.values()].reduce((sum, bytes) => sum + bytes, 0)
+}
+
+/**
+ * False if the peer cannot tell. Overlays, subvolumes and datasets have device numbers of their own. But they share the size of
+ * their disk, or its free room.
+ */
+export async function liesElsewhere(path: string, dir: string): Promise<boolean> {
+  const [a, b] = await Promise.all([path, dir].map((each) => statfs(each).catch(() => undefined)))
+  return a !== undefined && b !== undefined && a.blocks !== b.blocks && Math.abs(a.bavail - b.bavail) > b.bavail / 100
 }

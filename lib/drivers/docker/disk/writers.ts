@@ -1,57 +1,72 @@
 /** The containers of tenants on this node, and the places that each may write. */
+import { join } from 'node:path'
 import type Dockerode from 'dockerode'
-import { limited } from '../../../base/limited.js'
-import { isPath } from '../../../model/volume.js'
+import { filledDiskMessage } from '../../../model/disk.js'
+import { isOnNodeDisk } from '../../../model/volume.js'
 import type { Assigned } from '../../driver.js'
+import { processesOf, writtenBytesOf } from '../container-usage.js'
 import type { Engine } from '../engine.js'
-import { canWalk, type Sizes, sizeOfLayer, sizeOfTree, sizesByEngine, type Tree } from './sizes.js'
+import { liesElsewhere, type Tree } from './sizes.js'
+
+export interface WatchedUnit {
+  /** Undefined until the container has started. */
+  readonly pid: number | undefined
+  evict(why: string): Promise<void>
+}
 
 export interface Writer {
   readonly task: Pick<Assigned, 'id' | 'service' | 'spec'>
   readonly container: string
   readonly trees: readonly Tree[]
+  /** The trees that may lie on the engine's disk. */
+  readonly guarded: readonly Tree[]
+  readonly logDir: string
+  /** Undefined if the engine does not name it, as with containerd's image store. */
+  readonly layerDir: string | undefined
   /** The container's id, which stands for its own layer, and the sources of `trees`. */
   readonly sources: readonly string[]
+  /** Undefined if the peer cannot tell, as after the container's end. */
+  writtenBytes(): number | undefined
+  pids(): readonly string[]
   /** Kills the container, and gives the reason to its task. */
   kill(): Promise<void>
   hasEnded: boolean
 }
 
-export async function writerOf(engine: Engine, given: Assigned, container: string, kill: Writer['kill']): Promise<Writer> {
+/** @param root The engine's directory. */
+export async function writerOf(
+  engine: Engine,
+  root: string,
+  given: Assigned,
+  container: string,
+  unit: WatchedUnit,
+): Promise<Writer> {
   const { id, service, spec } = given
-  const { Mounts } = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${container}/json`)
+  const { Mounts, GraphDriver } = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${container}/json`)
   // Any other path of the host may be huge, and have other writers.
   const isCreated = (target: string) =>
     spec.mounts?.some((each) => each.type === 'bind' && each.createSource && each.target === target)
-  const trees = Mounts.flatMap(({ RW, Name, Source: path, Destination }): Tree[] => {
-    // Older engines mount a directory of a volume by its path.
-    const [, root = path, volume = Name] = /^(.*\/volumes\/([^/]+)\/_data)\//.exec(path) ?? []
-    return RW && (volume || isCreated(Destination)) ? [{ source: volume || path, path: root }] : []
-  })
-  const sources = [container, ...trees.map(({ source }) => source)]
-  return { task: { id, service, spec }, container, trees, sources, kill, hasEnded: false }
-}
-
-const walksAtOnceMax = 4
-
-/** Measures now, whatever it costs. Never rejects. */
-export async function measureAll(
-  engine: Engine,
-  trees: readonly Tree[],
-  containers: readonly string[],
-  signal: AbortSignal,
-): Promise<Sizes> {
-  const inTurn = limited(walksAtOnceMax)
-  let byEngine: Promise<Sizes> | undefined
-  const ofTree = async (tree: Tree): Promise<Sizes> => {
-    if (isPath(tree.source) || (await canWalk(tree))) return await inTurn(() => sizeOfTree(tree, signal))
-    byEngine ??= sizesByEngine(engine, signal)
-    const sizeBytes = (await byEngine).get(tree.source)
-    return new Map(sizeBytes === undefined ? [] : [[tree.source, sizeBytes]])
+  const isRemote = (target: string) =>
+    spec.mounts?.some((each) => each.type === 'volume' && each.target === target && !isOnNodeDisk(each))
+  const trees = Mounts.filter(({ Destination }) => !isRemote(Destination)).flatMap(
+    ({ RW, Name, Source: path, Destination }): Tree[] => {
+      // Older engines mount a directory of a volume by its path.
+      const [, top = path, volume = Name] = /^(.*\/volumes\/([^/]+)\/_data)\//.exec(path) ?? []
+      return RW && (volume || isCreated(Destination)) ? [{ source: volume || path, path: top }] : []
+    },
+  )
+  const elsewhere = await Promise.all(trees.map(({ path }) => liesElsewhere(path, root)))
+  return {
+    task: { id, service, spec },
+    container,
+    trees,
+    guarded: trees.filter((_, at) => !elsewhere[at]),
+    logDir: join(root, 'containers', container),
+    layerDir: (GraphDriver as { Data?: { UpperDir?: string } } | undefined)?.Data?.UpperDir,
+    sources: [container, ...trees.map(({ source }) => source)],
+    writtenBytes: () => (unit.pid === undefined ? 0 : writtenBytesOf(container, unit.pid)),
+    pids: () => (unit.pid === undefined ? [] : processesOf(container, unit.pid)),
+    kill: () => unit.evict(filledDiskMessage),
+    hasEnded: false,
   }
-  const parts = await Promise.all([
-    ...Array.from(new Map(trees.map((tree) => [tree.source, tree])).values(), ofTree),
-    ...containers.map((container) => inTurn(() => sizeOfLayer(engine, container, signal))),
-  ])
-  return new Map(parts.flatMap((sizes) => [...sizes]))
 }

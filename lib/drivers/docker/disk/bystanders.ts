@@ -1,0 +1,56 @@
+/** Tells the containers that only mount a growing volume from those that write it. Without evidence, all count as writers. */
+import type { Sizes } from './sizes.js'
+import type { Writer } from './writers.js'
+
+type Sharer = Pick<Writer, 'container' | 'sources' | 'writtenBytes'> & { readonly task: { readonly service: string } }
+
+/** A source at the last change of its size. */
+interface Change {
+  readonly sizeBytes: number
+  /** By container. */
+  readonly written: ReadonlyMap<string, number | undefined>
+  readonly idle: ReadonlySet<string>
+  /** No container was seen to write, so the growth was put down to one that had ended. */
+  readonly isPresumed: boolean
+  /** The service whose container has ended since. */
+  ended?: string
+}
+
+/** A container that has written less of the growth is idle. Sizes lag behind the counters, so a larger share would miss writers. */
+const idleShare = 0.1
+
+export class Bystanders {
+  /** By source. */
+  #changes = new Map<string, Change>()
+
+  has(source: string, { container }: Sharer): boolean {
+    return this.#changes.get(source)?.idle.has(container) === true
+  }
+
+  ended({ sources, task }: Sharer): void {
+    for (const change of sources.flatMap((source) => this.#changes.get(source) ?? [])) change.ended = task.service
+  }
+
+  update(sizes: Sizes, all: readonly Sharer[]): void {
+    const changes = new Map<string, Change>()
+    for (const [source, sizeBytes] of sizes) {
+      const was = this.#changes.get(source)
+      const mounts = ({ sources }: Sharer): boolean => sources.includes(source)
+      changes.set(source, was?.sizeBytes === sizeBytes ? was : changeOf(was, sizeBytes, all.filter(mounts)))
+    }
+    this.#changes = changes
+  }
+}
+
+/** The counters miss some writes, such as `fallocate`. So somebody else must explain the growth, and an ended task only once in a row. */
+function changeOf(was: Change | undefined, sizeBytes: number, sharers: readonly Sharer[]): Change {
+  const written = new Map(sharers.map((each) => [each.container, each.writtenBytes()]))
+  const leastBytes = idleShare * (sizeBytes - (was?.sizeBytes ?? 0))
+  const quiet = sharers.filter(
+    ({ container }) => (written.get(container) ?? Number.POSITIVE_INFINITY) - (was?.written.get(container) ?? 0) < leastBytes,
+  )
+  const isSeen = quiet.length < sharers.length
+  const isPresumed = !isSeen && was?.ended !== undefined && !was.isPresumed
+  const idle = quiet.filter(({ task }) => isSeen || (isPresumed && task.service !== was?.ended))
+  return { sizeBytes, written, idle: new Set(idle.map(({ container }) => container)), isPresumed }
+}
