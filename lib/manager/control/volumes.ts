@@ -30,7 +30,7 @@ import { unboundVolumesIn } from '../../store/nouns/namespace/volume-count.js'
 import { refuseBusy } from '../../store/nouns/transfer/ends.js'
 import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
-import { isDescribed } from '../disks/copies.js'
+import { isDescribed, knownCopies } from '../disks/copies.js'
 import { admitTask } from '../volumes/admit.js'
 import { adoptVolumes, plannedIn } from '../volumes/adopt.js'
 import { type BindOp, rebindOps } from '../volumes/rebind.js'
@@ -223,8 +223,10 @@ function noSuchVolume(binding: string, ref = unscopedData(binding)): SkeinError<
 
 /** Leaves out the engines' volumes that neither the cluster nor one that it was restored from has created or adopted. */
 async function listVolumes({ store, engines, clock }: VolumeWorld): Promise<readonly Volume[]> {
+  const knownBefore = knownCopies(store.view())
   const answers = await engines.askAll(engines.nodes(), 'listVolumes', {}, listWithinMs)
   const view = store.view()
+  const known = new Set([...knownBefore, ...knownCopies(view)])
   const copies = new Map<string, VolumeCopy[]>([...view.volumes()].map(({ name }) => [name, []]))
   // A copy of sent files is listed under its bindings, if it has any.
   const ofPaths = new Set([...copies.keys()].filter(isPath).map(sourceOf))
@@ -234,7 +236,7 @@ async function listVolumes({ store, engines, clock }: VolumeWorld): Promise<read
       const isAdopted = home === undefined ? view.volume(name) !== undefined && !isOnNodeDisk : home.node === node.id
       const isInherited = view.volume(name) === undefined && view.cluster?.restoredFrom?.includes(labels[clusterLabel] ?? '')
       // A copy without a record and a note may be incomplete, so only an operator can judge it.
-      if (holdsCopy(name) ? !isInherited || isDescribed(view, name, answer) : !isOurs && !isAdopted && !isInherited) continue
+      if ((!isOurs && !isAdopted && !isInherited) || (holdsCopy(name) && isDescribed(known, name, answer))) continue
       if (!copies.has(name)) copies.set(name, [])
       copies.get(name)?.push({ node: node.id, nodeName: node.name, driver, mountpoint, labels })
     }

@@ -4,13 +4,14 @@ import type { EngineVolume } from '../../drivers/engine-store.js'
 import { copyPrefix, copyVolumeOf, holdsCopy, noteLabel, noteSuffix, noteVolumeOf } from '../../model/copy-volume.js'
 import { volumeNameForm } from '../../model/mount.js'
 import { inNamespace } from '../../model/namespace.js'
+import { legIdsOf } from '../../model/restore.js'
 import { scopeOf } from '../../model/scope.js'
-import type { Spare } from '../../model/transfer.js'
+import { isActive, type Spare } from '../../model/transfer.js'
 import { isPath, ownerOfData, sourceOf } from '../../model/volume.js'
 import type { Op } from '../../store/command.js'
 import { lineageOf } from '../../store/nouns/disk/queries.js'
 import { isInUse, nodeOfSpare } from '../../store/nouns/transfer/queries.js'
-import { namespaceOfData } from '../../store/nouns/volume/queries.js'
+import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { placesOf } from '../volumes/places.js'
 
@@ -35,24 +36,35 @@ const noteSchema = v.pipe(
     sizeBytes: count,
     atMs: v.pipe(v.number(), v.minValue(0)),
     keep: v.exactOptional(count),
+    undoUntilMs: v.exactOptional(v.pipe(v.number(), v.finite(), v.minValue(1))),
   }),
 )
 
-/** The listed spare copies of which the engine has no volume. */
+/**
+ * The listed spare copies of which the engine has no volume. An engine that has started without its disk has none either. A copy
+ * returns by its note, but any other record goes only if the engine still has other data that the tables expect there.
+ */
 export function goneSpares(view: View, inventory: Inventory): readonly Spare[] {
   const names = new Set(inventory.volumes.map(({ name }) => name))
-  return settledIn(view, inventory).filter((spare) => {
+  const settled = settledIn(view, inventory)
+  const hasItsDisk = (): boolean =>
+    settled.flatMap(placesOf).some(({ source }) => names.has(source)) ||
+    inventory.volumes.some(({ name }) => homeOf(view, name)?.node === inventory.node)
+  return settled.filter((spare) => {
     const places = placesOf(spare)
-    return places.length > 0 && !isInUse(view, spare) && places.every(({ source }) => !isPath(source) && !names.has(source))
+    const isMissing = places.length > 0 && places.every(({ source }) => !isPath(source) && !names.has(source))
+    return isMissing && !isInUse(view, spare) && (spare.kind === 'copy' || hasItsDisk())
   })
 }
 
-/** The notes that complete copies still lack. Copies of release 0.5.0 get theirs too. */
+/** The notes that complete copies still lack. Copies of release 0.5.0 get theirs too. An undo copy's time is set when its restore ends. */
 export function missingNotes(view: View, inventory: Inventory): readonly { readonly id: string; readonly note: string }[] {
   const present = new Set(inventory.volumes.map(({ name }) => name))
-  return settledIn(view, inventory).flatMap(({ id, kind, expiresAtMs, names, sources, sizeBytes, atMs, keep }) => {
-    if (kind !== 'copy' || expiresAtMs !== undefined || !present.has(copyVolumeOf(id)) || present.has(noteVolumeOf(id))) return []
-    return { id, note: JSON.stringify({ clusters: lineageOf(view), names, sources, sizeBytes, atMs, keep }) }
+  return settledIn(view, inventory).flatMap((spare) => {
+    const { id, kind, isUndo, expiresAtMs: undoUntilMs, names, sources, sizeBytes, atMs, keep } = spare
+    if (kind !== 'copy' || !present.has(copyVolumeOf(id)) || present.has(noteVolumeOf(id))) return []
+    if (isUndo ? isInUse(view, spare) : undoUntilMs !== undefined) return []
+    return { id, note: JSON.stringify({ clusters: lineageOf(view), names, sources, sizeBytes, atMs, keep, undoUntilMs }) }
   })
 }
 
@@ -75,10 +87,15 @@ export function strayNotes(view: View, inventory: Inventory): readonly string[] 
   return notesIn(view, inventory).flatMap(({ id, hasData }) => (hasData || view.spare(id) ? [] : noteVolumeOf(id)))
 }
 
-/** True for a note, and for the volume of a copy that has a record or a note. */
-export function isDescribed(view: View, volume: string, volumes: Inventory['volumes']): boolean {
+/** The ids of the copies that the tables list, or that a transfer may be writing. */
+export function knownCopies(view: View): readonly string[] {
+  return [...Array.from(view.spares(), ({ id }) => id), ...[...view.transfers()].filter(isActive).flatMap(legIdsOf)]
+}
+
+/** True for a note, and for the volume of a copy that is known or has a note. */
+export function isDescribed(known: ReadonlySet<string>, volume: string, volumes: Inventory['volumes']): boolean {
   const id = volume.slice(copyPrefix.length)
-  return volume.endsWith(noteSuffix) || view.spare(id) !== undefined || volumes.some(({ name }) => name === noteVolumeOf(id))
+  return volume.endsWith(noteSuffix) || known.has(id) || volumes.some(({ name }) => name === noteVolumeOf(id))
 }
 
 function settledIn(view: View, { node, before }: Inventory): readonly Spare[] {

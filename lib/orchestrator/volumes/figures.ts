@@ -1,5 +1,5 @@
 import { sizesByName } from '../../store/nouns/disk/queries.js'
-import { newestGoodCopyOf } from '../../store/nouns/transfer/queries.js'
+import { newestGoodCopies } from '../../store/nouns/transfer/queries.js'
 import type { View } from '../../store/view.js'
 import { overdueCopies } from './schedules.js'
 
@@ -10,9 +10,9 @@ interface DataFigures {
 }
 
 export function figuresOfData(view: View, wallMs: number): (name: string) => DataFigures {
-  const [sizes, overdue] = [sizesByName(view), overdueCopies(view, wallMs)]
+  const [sizes, copies, overdue] = [sizesByName(view), newestGoodCopies(view), overdueCopies(view, wallMs)]
   return (name) => {
-    const [sizeBytes, newest] = [sizes.get(name), newestGoodCopyOf(view, name)]
+    const [sizeBytes, newest] = [sizes.get(name), copies.get(name)]
     return {
       ...(sizeBytes !== undefined && { sizeBytes }),
       ...(newest && { copiedAt: new Date(newest.atMs) }),

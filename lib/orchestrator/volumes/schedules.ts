@@ -4,7 +4,7 @@ import type { Service } from '../../model/service.js'
 import { type Task, taskId } from '../../model/task.js'
 import { coversNames, isActive, sharesName, type Transfer } from '../../model/transfer.js'
 import { backupDefaults, type VolumeBackup } from '../../model/volume-backup.js'
-import { closureOf, copiesOf, newestGoodCopyOf, sourcesWithData } from '../../store/nouns/transfer/queries.js'
+import { closureOf, copiesOf, newestGoodCopies, sourcesWithData } from '../../store/nouns/transfer/queries.js'
 import { boundDataOfTask, homeOf, type SlotRef } from '../../store/nouns/volume/queries.js'
 import type { View } from '../../store/view.js'
 import { isServing } from '../task-facts.js'
@@ -89,13 +89,17 @@ export function keepOf(view: View, names: readonly string[]): number {
 /** By binding, a schedule whose time has passed without a copy that can be restored. */
 export function overdueCopies(view: View, wallMs: number): ReadonlyMap<string, Schedule> {
   const overdue = new Map<string, Schedule>()
+  const newest = newestGoodCopies(view)
   const running = [...view.transfers()].filter((each) => each.keep !== undefined && isActive(each))
   for (const schedule of schedulesOf(view))
     for (const name of schedule.names) {
-      const dueMs = dueAfter(schedule, newestGoodCopyOf(view, name)?.atMs ?? schedule.service.createdAtMs)
-      // A large copy takes long, so it has until the schedule's next time.
-      const begunAtMs = running.find(({ names }) => names.includes(name))?.startedAtMs
-      if (wallMs >= (begunAtMs === undefined ? dueMs : dueAfter(schedule, begunAtMs)) + lateMs) overdue.set(name, schedule)
+      const copiedAtMs = newest.get(name)?.atMs ?? schedule.service.createdAtMs
+      // A large copy takes long, so it has until the schedule's next time. Later attempts get no such time. The schedule may be
+      // only as old as the service's last change.
+      const sinceMs = running.some(({ names }) => names.includes(name))
+        ? dueAfter(schedule, Math.max(copiedAtMs, schedule.service.updatedAtMs))
+        : copiedAtMs
+      if (sinceMs <= wallMs && wallMs >= dueAfter(schedule, sinceMs) + lateMs) overdue.set(name, schedule)
     }
   return overdue
 }

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { foundOps, goneSpares, missingNotes, strayNotes } from '../../../lib/manager/disks/copies.js'
 import { copyVolumeOf, noteLabel, noteVolumeOf } from '../../../lib/model/copy-volume.js'
+import type { Spare } from '../../../lib/model/transfer.js'
 import { isActive } from '../../../lib/model/transfer.js'
 import { planCopies } from '../../../lib/orchestrator/volumes/plan-copies.js'
 import { keepOf, overdueCopies, tasksToPrepare } from '../../../lib/orchestrator/volumes/schedules.js'
@@ -47,6 +48,7 @@ function site(level = 6) {
     home,
     far,
     minutes,
+    plan,
     holders: (name: string) => copiesOf(tables, name).map(({ nodeName }) => nodeName),
   }
 }
@@ -142,4 +144,34 @@ t.test('a copy is found by its note, and is gone only by an answer that is newer
   cluster.apply(...foundOps(tables, whole))
   t.match(copiesOf(tables, 'rows'), [{ id, atMs, keep: 2, nodeName: 'far' }])
   t.same([foundOps(tables, whole), strayNotes(tables, whole)], [[], []])
+})
+
+t.test('only the first attempt after a good copy puts off the alarm', async (t) => {
+  for (const [afterMs, overdue] of [
+    [99_999, 0],
+    [600_000, 1],
+  ] as const) {
+    const { cluster, tables, minutes, plan } = site()
+    cluster.service('db', scheduled(1, ['rows'], 3))
+    minutes(1)
+    cluster.nowMs += afterMs
+    cluster.apply(...plan())
+    t.equal(overdueCopies(tables, cluster.nowMs).size, overdue)
+  }
+})
+
+t.test('an engine that starts once without its disk costs no undo copy, and no replaced data', async (t) => {
+  const { cluster, tables, far } = site()
+  const common = { names: ['rows'], sources: ['rows'], node: far, nodeName: 'far', sizeBytes: 1, atMs: 1 }
+  const undo: Spare = { ...common, id: 'r-undo', kind: 'copy', isUndo: true, expiresAtMs: 9 }
+  const replaced: Spare = { ...common, id: 'r', kind: 'replaced' }
+  for (const record of [undo, replaced]) tables.write({ kind: 'spare', key: record.id, record })
+  const data = { name: copyVolumeOf(undo.id), labels: {} }
+  const inventory = { node: far, before: [...tables.spares()], volumes: [data] }
+  const note = { name: noteVolumeOf(undo.id), labels: { [noteLabel]: missingNotes(tables, inventory)[0]?.note ?? '' } }
+  t.same(goneSpares(tables, inventory), [replaced])
+  t.same(goneSpares(tables, { ...inventory, volumes: [] }), [undo])
+  cluster.apply({ op: 'spare.forget', id: undo.id })
+  cluster.apply(...foundOps(tables, { node: far, before: [], volumes: [data, note] }))
+  t.same([tables.spare(undo.id), copiesOf(tables, 'rows')], [{ ...undo, isFound: true }, []])
 })

@@ -8,7 +8,14 @@ import { namespaceOfData } from '../volume/queries.js'
 import { writeHolds } from './rows.js'
 
 const dataSizes = array(object({ name: string, sizeBytes: natural }))
-const copyFields = { names: array(string), sources: array(string), sizeBytes: natural, atMs: number, keep: optional(natural) }
+const copyFields = {
+  names: array(string),
+  sources: array(string),
+  sizeBytes: natural,
+  atMs: number,
+  keep: optional(natural),
+  undoUntilMs: optional(number),
+}
 
 export const diskOps = {
   /** Sizes that are neither `changed` nor `gone` stay. The holds are replaced. */
@@ -24,7 +31,7 @@ export const diskOps = {
   /** Lists a complete copy that a node has. A copy that is listed already only gets its present node and namespace. */
   'spare.found': operation({ level: 6, fields: { id: string, node: string, ...copyFields } }, (draft, op) => {
     const { tables } = draft
-    const { id, node, names, sources, sizeBytes, keep } = op
+    const { id, node, names, sources, sizeBytes, keep, undoUntilMs } = op
     const nodeName = tables.node(node)?.name
     if (nodeName === undefined) return
     const atMs = Math.min(op.atMs, draft.atMs)
@@ -39,6 +46,7 @@ export const diskOps = {
       atMs,
       isFound: true,
       ...(keep && { keep }),
+      ...(undoUntilMs && { isUndo: true, expiresAtMs: undoUntilMs }),
     } as const
     const spare = tables.spare(id) ?? found
     writeSpare(draft, { ...spare, node, nodeName, ...inNamespace(namespaceOfData(tables, spare.names[0] ?? '')) })
