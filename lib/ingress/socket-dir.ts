@@ -19,7 +19,16 @@ export class SocketDir {
     return new SocketDir(path)
   }
 
-  /** Undefined if no proxy was ever kept there. */
+  /** A full disk still takes a socket, but no directory. */
+  static prepare(peerDir: string): void {
+    try {
+      SocketDir.make(peerDir).close()
+    } catch {
+      // The proxy tries again when it needs the directory, and the peer logs that failure.
+    }
+  }
+
+  /** Undefined if the directory was never made. */
   static open(peerDir: string): SocketDir | undefined {
     const path = join(peerDir, 'proxy')
     return process.platform === 'linux' && existsSync(path) ? new SocketDir(path) : undefined

@@ -109,6 +109,7 @@ class RunningPeer implements Peer {
   /** The error that made the peer stop by itself. */
   failure: unknown
   #keepsContainers: boolean | undefined
+  #isUnableToWrite = false
   #stopped: Promise<void> | undefined
   readonly #web: WebServers
   readonly #parts: Parts
@@ -554,8 +555,9 @@ class RunningPeer implements Peer {
 
   /** A disk that takes no writes is no reason to end what serves. The next start takes the containers over. */
   #spareContainersAfter(error: unknown): void {
-    if (this.#stopped === undefined && this.#state.dir !== undefined && isSkeinError(error, 'ERR_SKEIN_STORAGE'))
-      this.#keepsContainers = true
+    if (this.#stopped !== undefined || this.#state.dir === undefined || !isSkeinError(error, 'ERR_SKEIN_STORAGE')) return
+    this.#keepsContainers = true
+    this.#isUnableToWrite = true
   }
 
   async #stop(drain: boolean, timeoutMs: number, failure: unknown): Promise<void> {
@@ -577,6 +579,7 @@ class RunningPeer implements Peer {
         deserted,
       })
     }
+    if (this.#isUnableToWrite) await this.#state.ingress?.keepProxy()
     this.#state.ingress?.announceStop(Math.max(0, untilMs - this.#state.clock.now()))
     // Locks and duties are handed over first, while this peer can still make calls.
     await Promise.all([this.#coordinator.stop(deserted), this.#namespaces.stop(deserted)])

@@ -81,12 +81,17 @@ t.test('over the quota only the writer stops, and it returns after a clean-up', 
 })
 
 t.test('a task that fills the disk is killed, and its successor waits for room', async (t) => {
+  await team.services.create(
+    { ...service('filler'), name: 'reader', task: { ...service('filler').task, command: ['sleep', '9999'] } },
+    wait,
+  )
+  const reader = await containerOf('reader')
   await team.services.create(service('filler', 'for n in $(seq 28); do head -c 10485760 /dev/zero >> /data/big; sleep 0.1; done'))
   await waits('filler.1', /its service was filling the node's disk/)
   t.match(await titles(), 'team/filler was filling the disk of m')
   await team.services.run('filler', ['rm', '/data/big'])
   await eventually('the filler is back', async () => (await team.services.get('filler')).running === 1)
-  t.equal(await containerOf('quiet'), quiet)
+  t.same([await containerOf('quiet'), await containerOf('reader')], [quiet, reader])
 })
 
 t.test('a copy gets a note, and leaves the list with its volume', async (t) => {
@@ -105,7 +110,11 @@ t.test('a copy gets a note, and leaves the list with its volume', async (t) => {
   await eventually('the copy is not listed', async () => (await team.volumes.copies()).items.length === 0)
 })
 
-t.test('a peer that cannot write leaves its containers, except those that fence themselves', async (t) => {
+t.test('a peer that cannot write leaves its ports and containers, except those that fence themselves', async (t) => {
+  const web = service('web', 'echo open > /data/index.html; httpd -h /data')
+  await peer.services.create({ ...web, ports: ['8080:80'] }, wait)
+  const page = async () => (await fetch('http://127.0.0.1:8080')).text()
+  await eventually('the port serves', async () => (await page().catch(() => '')) === 'open\n')
   const fenced = service('fenced')
   await peer.services.create({ ...fenced, task: { ...fenced.task, selfFenceAfterMs: 30_000 } }, wait)
   for (let round = 0; peer.live(); round++) {
@@ -113,6 +122,7 @@ t.test('a peer that cannot write leaves its containers, except those that fence 
     await peer.kv.put(`note${round}`, 'x'.repeat(45_000)).catch(() => undefined)
   }
   t.match(await peer.ended, { code: 'ERR_SKEIN_STORAGE' })
+  t.equal(await page(), 'open\n')
   rmSync(`${disk}/junk`)
   t.same([await containerOf('quiet'), await containerOf('fenced')], [quiet, undefined])
   peer = await start()

@@ -113,7 +113,7 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
       ...peerOptions(world, options, dir, starting.signal),
       ...((await kubernetesOptions(options)) ?? (await engineOptions(world, options, dir))),
     })
-    if (options.keepTasks && !options.kubernetes) await rememberEngine(world, options, dir)
+    if (!options.kubernetes) await rememberEngine(world, options, dir)
     await sayReady(world, peer, dir, format, options.invite ?? false)
     if (peer.role === 'manager') void keepJournal(world, peer, ended.signal)
     const first = await Promise.race([told.promise, peer.ended.then((error) => ({ error }))])

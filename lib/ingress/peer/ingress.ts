@@ -175,6 +175,7 @@ export class Ingress implements TaskTraffic {
 
   open(task: AssignedTask, unit: Unit): void {
     this.names.hold(task)
+    if (isContainer(task.spec) && this.#world.dir !== undefined) SocketDir.prepare(this.#world.dir)
     if (!isReachable(task.spec)) return
     this.#ports.claim(task)
     const local = { ...localTaskOf(task, unit), drainMs: this.catalog.service(task.service)?.drainMs }
@@ -244,6 +245,16 @@ export class Ingress implements TaskTraffic {
     if (!this.catalog.services().some(isPublic) && this.#proxy === undefined) return []
     if (this.#proxy === undefined) return ['the proxy is being started again']
     return (await this.#atMost(servingMs, this.#proxy.call('whyNotServing'))) ?? ['the proxy does not answer']
+  }
+
+  /** Lets the proxy outlive a peer without `keepTasks` that must leave its containers. Call this before `announceStop`. */
+  async keepProxy(): Promise<void> {
+    const [{ dir, identity }, proxy] = [this.#world, this.#proxy]
+    if (this.#kept !== undefined || dir === undefined || proxy === undefined) return
+    const build = buildOf(identity)
+    if (build === undefined || !(await this.#atMost(checkMs, proxy.call('countContainers')))) return
+    this.#kept = { dir, build }
+    await this.#outlive(proxy)
   }
 
   /** Closes the published ports, unless the proxy is kept. From now on, all waits for open connections together take at most `timeoutMs`. */

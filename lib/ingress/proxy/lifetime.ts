@@ -1,5 +1,5 @@
 /** Decides when a proxy's process ends: with its peer, or for a kept proxy with the last container that the peer has left. */
-import { existsSync } from 'node:fs'
+import { closeSync, existsSync, openSync } from 'node:fs'
 import type { Server } from 'node:net'
 import { type Call, openChannel, type Port } from '../channel.js'
 import { Carrier } from '../handles.js'
@@ -64,7 +64,7 @@ export class Lifetime {
 
   #serve(port: Port): Call<PeerCalls> {
     const own: LifetimeCalls = {
-      outlive: (peerDir, build) => (this.#outliving = this.#outlive(peerDir, build)),
+      outlive: (peerDir, build) => (this.#outliving ??= this.#outlive(peerDir, build)),
       greet: () => {
         const { cluster, node } = this.#identity
         return { cluster, node, build: this.#kept?.build ?? '', startedAt: this.#startedAt, isRetired: this.#proxy.isRetired() }
@@ -98,6 +98,8 @@ export class Lifetime {
     this.#proxy.prepareToOutlive()
     setInterval(() => this.#look(), lookMs)
     // A kept proxy has no standard error, because it would hold open the pipe of a peer that has ended.
+    closeSync(2)
+    openSync('/dev/null', 'w')
     process.once('uncaughtException', (error) => {
       this.#peer?.('warn', { error: error.stack }, 'the proxy failed').catch(ignore)
       setImmediate(() => this.#exit(1))
