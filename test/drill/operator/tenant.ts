@@ -15,6 +15,7 @@ export async function hostTenant(
   const key = await moveIn(operator, name)
   if (key === undefined && !isTroubled) throw new BrokenPromise('truth', 'a team could not move in, and no fault explains it')
   return async () => {
+    if (key !== undefined) await fillDisk(operator, name, key)
     if (key !== undefined) await tryWall(operator, name, key)
     if ((await operator.read('namespace', 'inspect', name)) === undefined) return
     await operator.skein(['stack', 'rm', 'shop', '--namespace', name])
@@ -32,6 +33,31 @@ async function moveIn(operator: Operator, name: string): Promise<string | undefi
   const options = { env: { SKEIN_CONNECT: stdout.trim() }, cwd: teamDir }
   const deployed = await operator.skein(['stack', 'deploy', '-c', 'compose.yaml', 'shop'], options)
   return deployed.code === 0 ? stdout.trim() : undefined
+}
+
+/** The team passes its quota, and then fills its node's disk. The judges see to it that the shop notices neither. */
+async function fillDisk(operator: Operator, name: string, key: string): Promise<void> {
+  const options = { env: { SKEIN_CONNECT: key } }
+  const shell = ['task', 'exec', 'shop_cache', '--', 'sh', '-c']
+  await operator.insist(['namespace', 'update', name, '--quota', 'volumeBytes=2M'])
+  await operator.waitUntil('the quota stops the writer', async () => {
+    const { code } = await operator.skein([...shell, 'head -c 1000000 /dev/zero >> /data/uploads'], options)
+    const why = code === 0 ? 'it writes' : (await operator.skein(['task', 'why', 'shop_cache.1'], options)).stdout
+    return why.includes('volumeBytes') ? undefined : why
+  })
+  await operator.insist(['namespace', 'update', name, '--quota', 'volumeBytes=none'])
+  await operator.insist([...shell, 'true'], options)
+  for (const { disk } of operator.site.hosts) disk.leave(400 * 1024 ** 2)
+  const { code } = await operator.skein(
+    [...shell, 'while head -c 10000000 /dev/zero >> /tmp/uploads; do sleep 0.5; done'],
+    options,
+  )
+  for (const { disk } of operator.site.hosts) disk.makeRoom()
+  if (code === 0) throw new BrokenPromise('wall', "the team's task has filled its node's disk")
+  await operator.waitUntil('the killed task gives its reason', async () => {
+    const tasks = JSON.stringify((await operator.read('service', 'ps', 'shop_cache', '--namespace', name)) ?? '')
+    return tasks.includes("filling its node's disk") ? undefined : tasks
+  })
 }
 
 async function tryWall(operator: Operator, name: string, key: string): Promise<void> {

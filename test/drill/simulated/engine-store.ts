@@ -55,7 +55,16 @@ export function engineStoreOf(world: Site, engine: Engine, { cluster, node }: En
     readBuilt: unused,
     endBuild: unused,
   }
-  return { calls, connect: () => undefined }
+  const disk: EngineStore['disk'] = () => ({
+    measureData: async () => ({
+      data: [...engine.data].flatMap(([source, { sizeBytes }]) =>
+        sizeBytes === undefined ? [] : { source, sizeBytes, writers: [] },
+      ),
+      fillers: [],
+    }),
+    noteCopy: async () => null,
+  })
+  return { calls, disk, connect: () => undefined }
 }
 
 function digestOf(text: string): string {

@@ -14,6 +14,8 @@ export interface Data {
   content: number
   /** The content that a container last left here. A restore changes only `content`. */
   written?: number
+  /** Only data with a size is reported as measured. */
+  sizeBytes?: number
   /** Set for an image's own VOLUME. */
   readonly labels?: Readonly<Record<string, string>>
 }

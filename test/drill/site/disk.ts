@@ -25,10 +25,15 @@ export class Disk {
 
   /** The disk shrinks first, so that the file that fills it is small. */
   fill(): void {
-    const { blocks, bfree, bsize } = statfsSync(this.dir)
-    this.#resize((blocks - bfree) * bsize + 64 * 1024 ** 2)
+    this.leave(64 * 1024 ** 2)
     // dd ends with an error when no room is left.
     spawnSync('dd', ['if=/dev/zero', `of=${this.dir}/filler`, 'bs=1M', 'oflag=append', 'conv=notrunc'])
+  }
+
+  /** Shrinks the disk until `makeRoom`. */
+  leave(freeBytes: number): void {
+    const { blocks, bfree, bsize } = statfsSync(this.dir)
+    this.#resize((blocks - bfree) * bsize + freeBytes)
   }
 
   makeRoom(): void {

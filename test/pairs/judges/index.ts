@@ -4,6 +4,7 @@ import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
 import type { Witness } from '../../drill/simulated/site.js'
 import { exceptions, type Rule } from '../exceptions.js'
 import type { Answer } from '../world/proxy.js'
+import { names } from '../world/shapes.js'
 import type { World } from '../world/world.js'
 import { DataJudge } from './data.js'
 import { DueJudge } from './due.js'
@@ -53,7 +54,7 @@ export class Judges implements Witness {
   }
 
   mounted(engine: Engine, container: Container, data: Data): void {
-    this.data.mounted(engine, container, data)
+    if (container.program.name === names.service) this.data.mounted(engine, container, data)
   }
 
   look(): void {

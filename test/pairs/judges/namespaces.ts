@@ -36,3 +36,14 @@ export async function judgeTeamWork(
     cancel()
   }
 }
+
+/** Covers a lost host's return, a measurement and a start. */
+const quotaMs = 60_000
+
+/** A team's writer stops over its quota, and returns within it. A drain keeps a task from its data, whatever the quota. */
+export async function judgeWriter(world: World, team: string, wanted: 'stopped' | 'running'): Promise<void> {
+  const home = world.hosts.find(({ engine }) => [...engine.data.keys()].some((source) => source.includes(`.${team}.`)))
+  const state = () => (world.running(`${team}/${names.service}`).length > 0 ? 'running' : 'stopped')
+  if (!(await world.within(quotaMs, () => state() === wanted || world.ledger.vacated.has(home?.name ?? ''))))
+    world.judge.finds({ promise: 'namespaces', text: `the quota volumeBytes leaves a writer ${state()}` })
+}

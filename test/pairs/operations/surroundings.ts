@@ -2,7 +2,7 @@
 import { clusterOver } from '../../../lib/client/cluster.js'
 import { callerIn } from '../../../lib/client/namespaces.js'
 import type { Services } from '../../../lib/contract/services.js'
-import { judgeTeamWork } from '../judges/namespaces.js'
+import { judgeTeamWork, judgeWriter } from '../judges/namespaces.js'
 import { names, sideSpec } from '../world/shapes.js'
 import type { World } from '../world/world.js'
 import type { Meanwhile, Operation } from './operation.js'
@@ -100,6 +100,32 @@ export const surroundings = {
         world.tell(`$ namespace rm ${team} --purge`)
         return judgeTeamWork(world, team, undefined, () => world.cluster.namespaces.remove(team, { purge: true }))
       }),
+  },
+  'over-quota': {
+    verbs: ['namespaces.create', 'namespaces.update', 'services.create', 'services.remove'],
+    shape: 'named-volume',
+    async play(world, meanwhile) {
+      const [team, { namespaces }] = [`team${world.serial()}`, world.cluster]
+      const { services } = clusterOver(callerIn(team, world.terminal.caller), world.time.clock)
+      const { task } = sideSpec(names.service, 'first')
+      const mounts = [{ type: 'volume', source: names.volume, target: '/data' } as const]
+      world.tell(`$ ${team} fills a volume of the same name`)
+      const isCreated = await judgeTeamWork(world, team, 'first', async () => {
+        await namespaces.create({ name: team, quota: { volumeBytes: 2 ** 20 } })
+        await services.create({ name: names.service, task: { ...task, mounts }, update: { monitorMs: 0 } }, { wait: true })
+      })
+      if (!isCreated) return await meanwhile()
+      for (const [source, data] of world.hosts.flatMap(({ engine }) => [...engine.data]))
+        if (source.includes(`.${team}.`)) data.sizeBytes = 2 ** 21
+      await meanwhile()
+      await judgeWriter(world, team, 'stopped')
+      await world.operator.run({
+        words: 'lift the quota',
+        write: () => namespaces.update(team, { quota: { volumeBytes: null } }),
+      })
+      await judgeWriter(world, team, 'running')
+      await world.operator.run({ words: "remove the team's service", write: () => services.remove(names.service) })
+    },
   },
 } satisfies Record<string, Operation>
 
