@@ -62,6 +62,7 @@ t.test('a container that only mounts a growing volume is spared, if another expl
     return all.filter((each) => bystanders.has('files', each)).map(({ container }) => container)
   }
   t.same(spared(100, { web: 1, up: 100 }), ['web'])
+  t.same(spared(120, { web: 1, up: 100 }), ['web'], 'the size lags behind the counter')
   t.same(spared(200, { web: 50, up: 150 }), [], 'both write')
   t.same(spared(300, { web: 50, up: 150 }), [], 'no counter has seen the write')
   t.same(spared(400, { web: undefined, up: 250 }), [], 'a counter cannot be read')

@@ -10,7 +10,7 @@ interface Change {
   /** By container. */
   readonly written: ReadonlyMap<string, number | undefined>
   readonly idle: ReadonlySet<string>
-  /** No container was seen to write, so the growth was put down to one that had ended. */
+  /** No container was seen to write, so the growth was put down to an earlier writer. */
   readonly isPresumed: boolean
   /** The service whose container has ended since. */
   ended?: string
@@ -42,7 +42,10 @@ export class Bystanders {
   }
 }
 
-/** The counters miss some writes, such as `fallocate`. So somebody else must explain the growth, and an ended task only once in a row. */
+/**
+ * The counters miss some writes, such as `fallocate`, so another container must explain the growth. A walk may miss a writer's last
+ * bytes, so an earlier writer explains one further change.
+ */
 function changeOf(was: Change | undefined, sizeBytes: number, sharers: readonly Sharer[]): Change {
   const written = new Map(sharers.map((each) => [each.container, each.writtenBytes()]))
   const leastBytes = idleShare * (sizeBytes - (was?.sizeBytes ?? 0))
@@ -50,7 +53,9 @@ function changeOf(was: Change | undefined, sizeBytes: number, sharers: readonly 
     ({ container }) => (written.get(container) ?? Number.POSITIVE_INFINITY) - (was?.written.get(container) ?? 0) < leastBytes,
   )
   const isSeen = quiet.length < sharers.length
-  const isPresumed = !isSeen && was?.ended !== undefined && !was.isPresumed
-  const idle = quiet.filter(({ task }) => isSeen || (isPresumed && task.service !== was?.ended))
+  const isExcused = ({ container, task }: Sharer): boolean =>
+    was?.isPresumed === false && (was.idle.has(container) || (was.ended ?? task.service) !== task.service)
+  const idle = isSeen ? quiet : quiet.filter(isExcused)
+  const isPresumed = !isSeen && idle.length > 0
   return { sizeBytes, written, idle: new Set(idle.map(({ container }) => container)), isPresumed }
 }
