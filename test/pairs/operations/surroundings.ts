@@ -102,7 +102,7 @@ export const surroundings = {
       }),
   },
   'over-quota': {
-    verbs: ['namespaces.create', 'namespaces.update', 'services.create', 'services.remove'],
+    verbs: ['namespaces.create', 'namespaces.update', 'services.create'],
     shape: 'named-volume',
     async play(world, meanwhile) {
       const [team, { namespaces }] = [`team${world.serial()}`, world.cluster]
