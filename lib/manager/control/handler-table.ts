@@ -98,7 +98,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
     ...volumes,
     ...namespaceHandlers(view, { submit, once }, (name) => refuseUnboundVolumes(world, name), world.engines),
     ...networkHandlers({ view, submit, once }),
-    ...purgeHandlers(view, { submit, once }, volumes),
+    ...purgeHandlers(store, { submit, once }, volumes),
     ...kvHandlers(store, { submit, once }),
     ...machineHandlers(world, { submit, once }),
     watch: (params, context) => watch(world, params, context),

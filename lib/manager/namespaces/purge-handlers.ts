@@ -2,18 +2,20 @@
 
 import type { NamespaceContent } from '../../contract/namespaces.js'
 import { contentsOf, findNamespace } from '../../store/nouns/namespace/queries.js'
-import type { View } from '../../store/view.js'
+import type { Store } from '../../store/store.js'
 import type { CallContext, Handlers } from '../control/handlers.js'
 import { type PurgeVerb, refuseDefault } from '../control/namespaces.js'
 import type { Writer } from '../control/writer.js'
+import { volumeHolders } from './purge-plan.js'
 
 const namesMax = 100
 
 export function purgeHandlers(
-  view: () => View,
+  store: Pick<Store, 'view' | 'time'>,
   { submit, once }: Writer,
   volumes: Handlers<'volumes.list'>,
 ): Handlers<PurgeVerb> {
+  const view = () => store.view()
   const listed = async (name: string, { seesAll: _, ...context }: CallContext): Promise<readonly NamespaceContent[]> => {
     refuseDefault(name, 'removed')
     findNamespace(view(), name)
@@ -23,6 +25,9 @@ export function purgeHandlers(
     const all = {
       ...contentsOf(view(), name),
       volumes: items.map((each) => (isDown(each.node) ? `${each.name} on ${each.nodeName} which is down` : each.name)),
+      'data on nodes that are away': volumeHolders(view(), name, store.time.now()).flatMap((node) =>
+        node.state === 'ready' ? [] : node.name,
+      ),
       'histories of stacks': [...new Set(Array.from(view().releasesIn(name), ({ stack }) => stack))],
       'access keys': Array.from(view().accessKeysIn(name), (key) => key.name),
     }
