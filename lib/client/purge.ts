@@ -4,7 +4,8 @@ import { isOneOf, isSkeinError, SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import type { Call } from '../contract/call.js'
 import { signalOf } from '../contract/call-options.js'
-import type { NamespaceContent, Namespaces, PurgeOptions } from '../contract/namespaces.js'
+import type { Namespaces, PurgeOptions } from '../contract/namespaces.js'
+import { contentLine } from '../model/namespace.js'
 import type { Calls } from './calls.js'
 import { refuseNonFlags } from './workflow.js'
 
@@ -29,11 +30,6 @@ export function removalsOver(calls: Calls): Pick<Namespaces, 'contents' | 'remov
     contents: (name, o) => call('namespaces.contents', { name }, o).catch(refuseOlderManager),
     remove: remove as Namespaces['remove'],
   }
-}
-
-/** Such as `services: db, web and 3 more`. */
-export function contentLine({ sort, count, names }: NamespaceContent, namesMax = names.length): string {
-  return `${sort}: ${names.slice(0, namesMax).join(', ')}${count > namesMax ? ` and ${count - namesMax} more` : ''}`
 }
 
 /** A purge outlasts an election. */

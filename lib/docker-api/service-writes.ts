@@ -114,7 +114,7 @@ export async function rollBackService(world: ApiWorld, request: ApiRequest): Pro
 /** A whole spec with a stack's label comes from `docker stack deploy`, which overtakes the deploys of that stack. */
 function asDeploy({ call }: ApiRequest, { labels }: ServiceSpec) {
   const stack = labels?.[stackLabel]
-  return withFence(call, stack === undefined ? undefined : { stack, kind: 'docker' })
+  return withFence(call, stack === undefined ? undefined : { stack, kind: 'socket' })
 }
 
 async function unchangedService({ cluster }: ApiWorld, { ref, query, call }: ApiRequest): Promise<Service> {

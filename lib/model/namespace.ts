@@ -72,3 +72,11 @@ export interface Sight {
 export function sees({ namespace, seesAll, node }: Sight, record: InNamespace & { readonly node?: string | undefined }): boolean {
   return namespaceOf(record) === namespace || seesAll === true || (node !== undefined && record.node === node)
 }
+
+/** One sort of what a namespace holds, such as `services: db, web and 3 more`. */
+export function contentLine(
+  { sort, count, names }: { readonly sort: string; readonly count: number; readonly names: readonly string[] },
+  namesMax = names.length,
+): string {
+  return `${sort}: ${names.slice(0, namesMax).join(', ')}${count > namesMax ? ` and ${count - namesMax} more` : ''}`
+}

@@ -105,14 +105,14 @@ export interface DeployFence {
 
 /**
  * Marks a write that has no place in line.
- * - `docker`: `docker stack deploy` sends each service alone. Each write overtakes the deploys that have begun.
+ * - `socket`: `docker stack deploy` sends each service alone. Each write overtakes the deploys that have begun.
  * - `removal`: a write of `stack rm`. It is refused once the stack was deployed again.
  */
 export interface StackWrite {
   readonly stack: string
   readonly kind: (typeof stackWriteKinds)[number]
 }
-export const stackWriteKinds = ['docker', 'removal'] as const
+export const stackWriteKinds = ['socket', 'removal'] as const
 
 /** The replicated record of the latest deploy of a stack that has written, or has succeeded unchanged. Earlier deploys are overtaken. */
 export interface StackFence extends InNamespace {

@@ -42,7 +42,7 @@ export const fenceOps = {
     if (place < op.place) writeFence(draft, { ...op, writer, version }, room)
   }),
   /** Precedes each write of `docker stack deploy`. */
-  'stack.docker': operation({ level: 6, fields: ofWrite }, (draft, op) => overtakeAll(draft, { ...op, kind: 'docker' })),
+  'stack.socket': operation({ level: 6, fields: ofWrite }, (draft, op) => overtakeAll(draft, { ...op, kind: 'socket' })),
   /** Precedes each write of `stack rm`. The new version makes a later deploy compare its files again. */
   'stack.removal': operation({ level: 6, fields: ofWrite }, (draft, op) => {
     const [fence, release] = [draft.tables.stackFence(op), draft.tables.releasesOf(op).at(-1)]
@@ -77,7 +77,7 @@ function overtaken(loser: 'deploy' | 'removal', expected: number, fence: StackFe
   const [{ stack, place, writer, version, release, kind = 'skein' }, by] = [fence, fence.by || 'another caller']
   const what = {
     removal: 'was removed',
-    docker: "was deployed again, through Docker's socket",
+    socket: "was deployed again, through Docker's socket",
     skein: `was deployed again, ${writer === place ? `as release ${release}` : 'without changes'}; see skein stack history ${stack}`,
   }[kind]
   const words = `this ${loser} was overtaken by ${by}, and writes no more: stack ${stack} ${what}`
