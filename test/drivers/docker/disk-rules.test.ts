@@ -54,15 +54,16 @@ t.test('a container that only mounts a growing volume is spared, if another expl
     container: name,
     task: { service: name },
     sources: ['files'],
-    writtenBytes: () => bytes,
+    writtenBytes: () => bytes && bytes * mebibyte,
   })
-  const spared = (sizeBytes: number, written: Readonly<Record<string, number | undefined>>) => {
+  const spared = (size: number, written: Readonly<Record<string, number | undefined>>) => {
     const all = Object.entries(written).map(([name, bytes]) => sharer(name, bytes))
-    bystanders.update(new Map([['files', sizeBytes]]), all)
+    bystanders.update(new Map([['files', size * mebibyte]]), all)
     return all.filter((each) => bystanders.has('files', each)).map(({ container }) => container)
   }
   t.same(spared(100, { web: 1, up: 100 }), ['web'])
   t.same(spared(120, { web: 1, up: 100 }), ['web'], 'the size lags behind the counter')
+  t.same(spared(120.01, { web: 1, up: 100 }), ['web'], 'a flush adds some blocks')
   t.same(spared(200, { web: 50, up: 150 }), [], 'both write')
   t.same(spared(300, { web: 50, up: 150 }), [], 'no counter has seen the write')
   t.same(spared(400, { web: undefined, up: 250 }), [], 'a counter cannot be read')

@@ -18,6 +18,8 @@ interface Change {
 
 /** A container that has written less of the growth is idle. Sizes lag behind the counters, so a larger share would miss writers. */
 const idleShare = 0.1
+/** A file system adds blocks of its own when it flushes, long after the write. */
+const lateBytesMax = 64 * 1_024
 
 export class Bystanders {
   /** By source. */
@@ -48,13 +50,16 @@ export class Bystanders {
  */
 function changeOf(was: Change | undefined, sizeBytes: number, sharers: readonly Sharer[]): Change {
   const written = new Map(sharers.map((each) => [each.container, each.writtenBytes()]))
-  const leastBytes = idleShare * (sizeBytes - (was?.sizeBytes ?? 0))
+  const grownBytes = sizeBytes - (was?.sizeBytes ?? 0)
+  const leastBytes = idleShare * grownBytes
   const quiet = sharers.filter(
     ({ container }) => (written.get(container) ?? Number.POSITIVE_INFINITY) - (was?.written.get(container) ?? 0) < leastBytes,
   )
   const isSeen = quiet.length < sharers.length
   const isExcused = ({ container, task }: Sharer): boolean =>
-    was?.isPresumed === false && (was.idle.has(container) || (was.ended ?? task.service) !== task.service)
+    was !== undefined &&
+    (!was.isPresumed || grownBytes <= lateBytesMax) &&
+    (was.idle.has(container) || (was.ended ?? task.service) !== task.service)
   const idle = isSeen ? quiet : quiet.filter(isExcused)
   const isPresumed = !isSeen && idle.length > 0
   return { sizeBytes, written, idle: new Set(idle.map(({ container }) => container)), isPresumed }

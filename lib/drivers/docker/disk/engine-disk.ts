@@ -36,6 +36,8 @@ export class EngineDisk {
       const writers = new Map<string, Writer[]>()
       for (const writer of this.#writers.values())
         for (const { source } of writer.trees) if (!writers.get(source)?.push(writer)) writers.set(source, [writer])
+      // A size may be minutes old, and the page cache forgets sooner.
+      for (const sharers of writers.values()) if (sharers.length > 1) for (const each of sharers) each.writtenBytes()
       const written = [...writers.keys()].filter((source) => ownerOf(source).namespace !== undefined)
       const sizes = await this.#meter.read({ ...question, sources: [...new Set([...question.sources, ...written])].sort() })
       this.#bystanders.update(new Map(Array.from(sizes, ([source, bytes = 0]) => [source, bytes])), [...this.#writers.values()])

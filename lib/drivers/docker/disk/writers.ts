@@ -64,9 +64,21 @@ export async function writerOf(
     logDir: join(root, 'containers', container),
     layerDir: (GraphDriver as { Data?: { UpperDir?: string } } | undefined)?.Data?.UpperDir,
     sources: [container, ...trees.map(({ source }) => source)],
-    writtenBytes: () => (unit.pid === undefined ? 0 : writtenBytesOf(container, unit.pid)),
+    writtenBytes: sumOfRises(() => (unit.pid === undefined ? 0 : writtenBytesOf(container, unit.pid))),
     pids: () => (unit.pid === undefined ? [] : processesOf(container, unit.pid)),
     kill: () => unit.evict(filledDiskMessage),
     hasEnded: false,
+  }
+}
+
+/** The figure falls when the kernel frees the page cache, which must not hide the writes that were seen before. */
+function sumOfRises(read: () => number | undefined): () => number | undefined {
+  let [last, sum] = [0, 0]
+  return () => {
+    const now = read()
+    if (now === undefined) return undefined
+    sum += Math.max(0, now - last)
+    last = now
+    return sum
   }
 }
