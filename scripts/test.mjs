@@ -44,6 +44,8 @@ const skips = []
 /** What has failed. It is printed again at the end, because a long log is read from there. */
 const failures = []
 const ending = new AbortController()
+// A signal to the whole pipeline also ends the reader of the output. The clean-up must still run.
+process.stdout.on('error', () => undefined)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, async () => {
     progress.say(`${signal}: ending what runs`)
