@@ -14,6 +14,8 @@ const deciding = [
   'lib/ingress/proxy/node-proxy.ts',
   'lib/drivers/index.ts',
   'lib/compose/index.ts',
+  'lib/docker-api/index.ts',
+  'lib/drivers/kubernetes/index.ts',
   'lib/raft/index.ts',
   'lib/raft/core/index.ts',
 ]
