@@ -38,7 +38,9 @@ export function* planCopies(
     const node = view.node(schedule.node)
     if (node?.state !== 'ready' || names.some((name) => begun.has(name)) || activeTransferOf(view, names) !== undefined) continue
     const last = lasts[index]
-    const dueMs = dueAfter(schedule, last?.scheduledAtMs ?? service.createdAtMs)
+    const lastMs = last?.scheduledAtMs ?? service.createdAtMs
+    // A copy that gave way to a move or a restore is still due. An operator's own cancellation has no reason.
+    const dueMs = last?.phase === 'cancelled' && last.reason !== '' ? lastMs : dueAfter(schedule, lastMs)
     const beginMs = dueMs <= wallMs && awaitsTask(view, schedule) ? dueMs + taskWaitMs : dueMs
     if (beginMs > wallMs) {
       yield { ops: [], wakeAtMs: Number.isFinite(beginMs) ? nowMs + beginMs - wallMs : undefined }
