@@ -45,6 +45,8 @@ export interface Problem {
   readonly node?: string
   /** The ids of the first 100 other services that suffer from this cause. They have no entries of their own for that. */
   readonly affects?: readonly string[]
+  /** The failed task whose last lines may explain the problem: its service's id, its own id, and when it ended. */
+  readonly crash?: { readonly service: string; readonly task: string; readonly at: Date }
   /** For a finding that is not measured continuously: when it was last checked. */
   readonly checkedAt?: Date
   /** The problem comes from records that cannot be updated without a quorum, so it may have ended. */

@@ -4,7 +4,7 @@ import type { NodeLoad } from '../../contract/nodes.js'
 import type { Problem } from '../../contract/problems.js'
 import type { RouteCertificate } from '../../contract/routes.js'
 import type { Node } from '../../model/node.js'
-import type { Task } from '../../model/task.js'
+import { isTerminal, type Task, taskId } from '../../model/task.js'
 import type { View } from '../../store/view.js'
 
 export interface Facts {
@@ -52,6 +52,12 @@ export interface Found extends Omit<Problem, 'since' | 'stale' | 'affects' | 'na
 
 export function nodeProblemId(node: string): string {
   return `node/${node}`
+}
+
+/** A rejected task has never run, so it has no lines. */
+export function crashOf(task: Task | undefined): Pick<Found, 'crash'> {
+  if (task === undefined || !isTerminal(task.observed) || task.observed === 'rejected') return {}
+  return { crash: { service: task.service, task: taskId(task), at: new Date(task.observedAtMs) } }
 }
 
 /** Joins the parts that are not empty. */

@@ -136,6 +136,7 @@ function byWeight(a: Dated, b: Dated): number {
 
 function present(root: Dated, effects: readonly Dated[], isStale: boolean): Problem {
   const { id, kind, severity, title, scope, service, node, checkedAt } = root
+  const crash = root.crash ?? effects.find((each) => each.service === service && each.crash)?.crash
   // The title of the quorum's entry names the silent managers already.
   const named = effects.filter((each) => each.kind !== 'node')
   const more = named.length > effectsNamed && `and ${named.length - effectsNamed} more`
@@ -160,6 +161,7 @@ function present(root: Dated, effects: readonly Dated[], isStale: boolean): Prob
     ...(service !== undefined && { service }),
     ...(node !== undefined && { node }),
     ...(affects.length > 0 && { affects }),
+    ...(crash && { crash }),
     ...(checkedAt && { checkedAt }),
     ...(isStale && !root.isLive && { stale: true }),
   }

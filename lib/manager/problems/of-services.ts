@@ -6,7 +6,7 @@ import { isOneOff } from '../../model/one-off.js'
 import { resolveDependency } from '../../model/order.js'
 import type { Service } from '../../model/service.js'
 import { presentService } from '../control/present.js'
-import { type Facts, type Found, joined } from './facts.js'
+import { crashOf, type Facts, type Found, joined } from './facts.js'
 import { ofTasks, tasksProblemId } from './of-tasks.js'
 import { ofAutoscaler, ofErrors } from './of-traffic.js'
 import { slotsForEach } from './slot-troubles.js'
@@ -28,7 +28,12 @@ export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): 
     const tasks = mayHaveTasks ? ofTasks(facts, service, shown, nodes, slotsMax) : undefined
     const isFromRollout = rollout !== undefined && shown.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
     const found = [rollout, tasks && isFromRollout ? { ...tasks, causes: [rollout.id] } : tasks]
-    const others = [ofJob(service, shown), ofNoNode(service, shown), ofErrors(facts, service, nodes), ofAutoscaler(service)]
+    const others = [
+      ofJob(facts, service, shown),
+      ofNoNode(service, shown),
+      ofErrors(facts, service, nodes),
+      ofAutoscaler(service),
+    ]
     for (const each of [...found, ...others]) if (each !== undefined) yield each
   }
 }
@@ -57,6 +62,7 @@ function ofRollout(
       ...(isOut && !isWaiting && { severity: 'critical' }),
       title: `${running === 0 ? subject : `The new version of ${subject}`} ${isWaiting ? 'waits to start' : 'cannot start'}`,
       detail: why,
+      ...crashOf(view.taskById(gate.failedTask ?? '')),
       remedy: isWaiting
         ? 'skein service ls shows what it waits for'
         : `${look(gate.failedTask)}; mend the cause, and deploy again`,
@@ -68,7 +74,7 @@ function ofRollout(
   }
   if (rollout === undefined || shown === undefined) return undefined
   const { phase, rollback, stuckSinceMs, phaseAtMs: sinceMs } = rollout
-  const failed = { ...common, detail: shown.reason, sinceMs }
+  const failed = { ...common, detail: shown.reason, sinceMs, ...crashOf(view.taskById(rollout.failedTask ?? '')) }
   if (phase === 'paused') {
     const remedy = `${look(rollout.failedTask)}; then deploy a mended version, or run skein service rollback ${name}`
     return rollout.isPausedByRequest
@@ -102,7 +108,7 @@ function ofPort(service: Service, { name, portCheck, why = '' }: Shown): Found |
 }
 
 /** A failure stays until a later run succeeds. */
-function ofJob(service: Service, { name, job, gate, why }: Shown): Found | undefined {
+function ofJob({ view }: Facts, service: Service, { name, job, gate, why }: Shown): Found | undefined {
   if (job === undefined || gate?.state === 'failed') return undefined
   const [common, subject, { runs = [], skipped }] = [about(service, 'job'), qualifiedName(service, name), service]
   const failures = runs
@@ -128,6 +134,7 @@ function ofJob(service: Service, { name, job, gate, why }: Shown): Found | undef
     ),
     remedy: `read its output with skein service logs ${name}; skein job run ${name} tries again`,
     sinceMs: failures[0]?.endedAtMs,
+    ...crashOf([...view.census(service.id).failures].sort((a, b) => b.observedAtMs - a.observedAtMs)[0]),
   }
 }
 

@@ -8,7 +8,7 @@ import { taskId } from '../../model/task.js'
 import { activeTransferOf } from '../../store/nouns/transfer/queries.js'
 import { boundVolumesOfTask } from '../../store/nouns/volume/queries.js'
 import { copyNote, homesNote } from '../volumes/homes-note.js'
-import { counted, type Facts, type Found, joined, nodeProblemId } from './facts.js'
+import { counted, crashOf, type Facts, type Found, joined, nodeProblemId } from './facts.js'
 import { holdProblemIds } from './of-disks.js'
 import { type SlotTrouble, troubleKinds, troublesOf } from './slot-troubles.js'
 
@@ -72,7 +72,7 @@ export function ofTasks(
     service: service.id,
     sinceMs: worst === undefined ? nodes.get(causes[0] ?? '')?.sinceMs : worst.sinceMs,
     ...(holds.length > 0 && { causes: holds }),
-    ...(isOfNodes && { causes: causes.map(nodeProblemId) }),
+    ...(isOfNodes ? { causes: causes.map(nodeProblemId) } : crashOf(worst.task)),
     asEffect: isOfNodes || holds.length > 0 ? `${title}${ways && ` (${ways})`}` : `${title}: ${reason}`,
   }
 }
