@@ -2,6 +2,7 @@
 
 import * as v from 'valibot'
 import type { HostProblem } from '../drivers/engine-store.js'
+import type { ClosedPort } from '../model/closed-port.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
 import type { DrainedService } from '../model/service-plan.js'
 import type { Call, WaitingCall } from './call.js'
@@ -67,6 +68,8 @@ export interface NodeLoad {
   readonly certificateEnds?: Date
   /** How far the node's clock is ahead of the leader's, negative if behind. Accurate to about a second. Absent until measured. */
   readonly clockAheadMs?: number
+  /** Only for the list of problems. @internal */
+  readonly closedPorts?: readonly ClosedPort[]
 }
 
 export interface Nodes {

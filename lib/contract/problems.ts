@@ -49,8 +49,10 @@ export interface Problem {
   readonly crash?: { readonly service: string; readonly task: string; readonly at: Date }
   /** For a finding that is not measured continuously: when it was last checked. */
   readonly checkedAt?: Date
-  /** The problem comes from records that cannot be updated without a quorum, so it may have ended. */
+  /** The problem may have ended, and `unknown` says why that is not known. */
   readonly stale?: boolean
+  /** Why there is no evidence of the problem now, and none of its end. The other fields say what was last known. */
+  readonly unknown?: string
 }
 
 export interface ProblemList {
@@ -60,6 +62,8 @@ export interface ProblemList {
   readonly omitted: number
   /** True without a leader. The first item then says why, and problems that began since `asOf` may be missing. */
   readonly stale: boolean
+  /** What nodes have not reported, such as `the ports of w1`. Problems there would be missing. Absent if all was checked. */
+  readonly unchecked?: readonly string[]
   /** The time up to which the list is complete: now, unless it is stale. Absent if that is not known. */
   readonly asOf?: Date
 }

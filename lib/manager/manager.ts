@@ -144,7 +144,8 @@ export class Manager {
     this.control = new ControlServer(this.#controlWorld())
     const voters = () => ({ all: raft.status().conf.voters, answering: this.#reachable() })
     const { cluster, storage, membership } = options
-    this.#lookout = new Lookout({ ...this.#controlWorld(), cluster, storage, membership, voters })
+    const routeCertificates = () => this.#judgeCertificates()
+    this.#lookout = new Lookout({ ...this.#controlWorld(), routeCertificates, cluster, storage, membership, voters })
     this.observeLeader((leader) => this.#lookout.desk.leaderIs(leader))
     const open = (anchor: Sealed): Uint8Array => openSecret(anchor, options)
     this.keyLinks = new KeyLinks({ clock, pool, control: this.control, view: () => store.view(), open })

@@ -17,9 +17,11 @@ t.setTimeout(600_000)
 const slow = { timeout: 200_000 }
 
 const events: string[] = []
+const reasons = new Map<string | undefined, string | undefined>()
 let status = 200
 const server = createServer(async (request, response) => {
-  const body = (await json(request)) as { manager: string; events: { type: string; problem?: Problem }[] }
+  const body = (await json(request)) as { manager: string; events: { type: string; problem?: Problem; reason?: string }[] }
+  for (const { problem, reason } of body.events) reasons.set(problem?.id, reason)
   if (status === 200) events.push(...body.events.map(({ type, problem }) => `${type} ${problem?.id} from ${body.manager}`))
   response.writeHead(status).end()
 }).listen(0, '127.0.0.1')
@@ -109,6 +111,7 @@ t.test('a problem begins once and ends once across a change of leader, and only 
   await old.start()
   await m1.peer.namespace('shop').services.remove('web')
   await eventually('the end is sent', async () => eventsOf(`tasks/${id}`).length > 1)
+  t.equal(reasons.get(`tasks/${id}`), 'the service was removed')
   t.match(eventsOf(`tasks/${id}`).join(), new RegExp(`^began \\S+ from ${old.name},ended \\S+ from (?!${old.name})m\\d$`))
 })
 

@@ -30,7 +30,11 @@ async function status(session: Session): Promise<ExitCode> {
   ])
   const isKnown = typeof list !== 'string'
   const lines = isKnown ? problemLines(list, session.world.clock.wallMs()) : [`problems not known: ${list}`]
-  const problems = isKnown && { problems: list.items, ...(list.omitted > 0 && { problemsOmitted: list.omitted }) }
+  const problems = isKnown && {
+    problems: list.items,
+    ...(list.omitted > 0 && { problemsOmitted: list.omitted }),
+    ...(list.unchecked && { problemsUnchecked: list.unchecked }),
+  }
   session.output.value({ ...answer, ...problems }, [...statusText(answer), ...services, ...lines], answer.cluster)
   return exitCodes.done
 }

@@ -1,6 +1,19 @@
 /** The gossip rows that a worker publishes about itself. They are hints and may be stale. Decisions are recorded in Raft. */
+import { type ClosedPort, closedPortsMax } from '../../model/closed-port.js'
 import type { TaskState } from '../../model/task.js'
-import { boolean, integer, natural, number, object, oneOf, optional, type Reader, refine, string } from '../../wire/decode.js'
+import {
+  array,
+  boolean,
+  integer,
+  natural,
+  number,
+  object,
+  oneOf,
+  optional,
+  type Reader,
+  refine,
+  string,
+} from '../../wire/decode.js'
 import { reportedStates, type TaskReport } from './session.js'
 
 /** The gossip scope that every manager replicates and to which workers send their rows. */
@@ -28,6 +41,8 @@ export interface OwnHealth {
   readonly datagrams?: boolean
   /** When the node's certificate expires, in milliseconds since 1970. */
   readonly certificateEndsMs?: number
+  /** Absent if they are not known, as before release 0.6.0. */
+  readonly closedPorts?: readonly ClosedPort[]
 }
 
 /** A node's load and health. Each node has one row, with the key ''. */
@@ -61,6 +76,8 @@ export const readTaskRow = object({ state: reported, message: shortened, exitCod
 const latestMs = 8.64e15
 const moment = refine(natural, (ms) => Math.min(ms, latestMs))
 
+const closedPort = object({ name: shortened, why: shortened, isIntended: boolean })
+
 export const readLoadRow = object({
   count: natural,
   cpu: number,
@@ -73,6 +90,7 @@ export const readLoadRow = object({
   syncMs: optional(natural),
   datagrams: optional(boolean),
   certificateEndsMs: optional(moment),
+  closedPorts: optional(refine(array(closedPort), (ports) => ports.slice(0, closedPortsMax))),
   wallMs: optional(moment),
 }) as Reader<LoadRow>
 

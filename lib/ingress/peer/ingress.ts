@@ -11,6 +11,7 @@ import type { AssignedTask } from '../../contract/peers/session.js'
 import { Catalog } from '../../discovery/catalog.js'
 import type { LogOptions, Unit, UnitLogLine } from '../../drivers/driver.js'
 import { type CatalogService, type CatalogUpdate, isPublic } from '../../model/catalog.js'
+import { type ClosedPort, everyPort } from '../../model/closed-port.js'
 import { isContainer } from '../../model/driver-abilities.js'
 import type { HttpPorts } from '../../model/http-route.js'
 import { defaultDrainMs, hasOwnAddress, isReachable } from '../../model/port.js'
@@ -84,6 +85,7 @@ export class Ingress implements TaskTraffic {
   /** Set if this peer's proxies outlive it. */
   #kept: { readonly dir: string; readonly build: string } | undefined
   #metrics: ProxyMetrics = {}
+  #closedPorts: readonly ClosedPort[] | undefined
   /** Cached until the membership changes. */
   #silentNodes: ReadonlySet<string> | undefined
   /** The longest drain time of any service so far. It bounds the waits for a whole proxy. */
@@ -240,6 +242,11 @@ export class Ingress implements TaskTraffic {
     return this.#metrics
   }
 
+  /** As the proxy last reported them. Undefined if that is not known. */
+  closedPorts(): readonly ClosedPort[] | undefined {
+    return this.#proxy === undefined && !this.catalog.services().some(isPublic) ? [] : this.#closedPorts
+  }
+
   /** Empty while this node passes clients to the services that it knows. */
   async whyNotServing(): Promise<readonly string[]> {
     if (!this.catalog.services().some(isPublic) && this.#proxy === undefined) return []
@@ -394,9 +401,12 @@ export class Ingress implements TaskTraffic {
     this.#started.add(proxy)
     let frozen: string | undefined
     void proxy.ended.then((why) => this.#proxyEnded(proxy, frozen ?? why))
-    watchProxy(proxy, this.#world.clock, () => {
+    const kill = (): void => {
       frozen = 'it no longer answered, so the peer killed it'
       proxy.kill()
+    }
+    watchProxy(proxy, this.#world.clock, kill, (closed) => {
+      if (proxy === this.#proxy) this.#closedPorts = closed
     })
   }
 
@@ -436,6 +446,7 @@ export class Ingress implements TaskTraffic {
     if (this.#started.size === 0) this.#metrics = {}
     if (proxy !== this.#proxy) return
     this.#proxy = undefined
+    this.#closedPorts = [{ name: everyPort, why: "its proxy has ended; the peer's log says why", isIntended: false }]
     this.#world.options.logger.warn({ why }, 'the proxy ended unexpectedly and is started again')
     await pause(this.#world.clock, restartMs, this.#overdue.signal)
     this.#startProxy()

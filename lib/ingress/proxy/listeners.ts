@@ -26,6 +26,12 @@ export type ListenerStatus =
   | { readonly state: 'listening' | 'shared' | 'closed' }
   | { readonly state: 'failed'; readonly why: string; readonly code: string | undefined }
 
+export interface SharedPort {
+  readonly owner: string
+  readonly claim: PortClaim
+  readonly status: ListenerStatus
+}
+
 export interface ListenersWorld {
   readonly cluster: string
   readonly nodeName: string
@@ -77,9 +83,11 @@ export class Listeners {
   }
 
   /** The ports for clients outside the cluster, without waiting for any. */
-  shared(): readonly { readonly owner: string; readonly status: ListenerStatus }[] {
+  shared(): readonly SharedPort[] {
     return [...this.#byOwner].flatMap(([owner, listeners]) =>
-      [...listeners.values()].filter(({ wanted }) => wanted.isShared).map(({ current }) => ({ owner, status: current })),
+      [...listeners.values()]
+        .filter(({ wanted }) => wanted.isShared)
+        .map(({ wanted, current }) => ({ owner, claim: wanted, status: current })),
     )
   }
 

@@ -7,6 +7,7 @@ import { Balancer, Catalog } from '../../discovery/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'
 import { addressMatcher } from '../../model/address-ranges.js'
 import { type CatalogTask, type CatalogUpdate, isPublic } from '../../model/catalog.js'
+import type { ClosedPort } from '../../model/closed-port.js'
 import type { HttpPorts } from '../../model/http-route.js'
 import type { Traffic } from '../../model/usage.js'
 import type { Call } from '../channel.js'
@@ -32,7 +33,7 @@ import { VirtualNetworks } from './names/virtual-networks.js'
 import { Wall } from './names/wall.js'
 import { OpenConnections } from './open-connections.js'
 import { type Obstacle, PublishedPorts } from './published-ports.js'
-import { whyNotServing } from './serving.js'
+import { closedPortsOf, whyNotServing } from './serving.js'
 import { Sleepers } from './sleepers.js'
 import { Sockets } from './sockets.js'
 import { ignore, spliceOnConnect } from './splice.js'
@@ -194,8 +195,10 @@ export class NodeProxy {
     await closed
   }
 
-  /** Any answer shows that the proxy is not frozen. */
-  ping(): void {}
+  /** Any answer shows that the proxy is not frozen. The proxy of an earlier release names no ports. */
+  ping(): readonly ClosedPort[] | undefined {
+    return closedPortsOf(this.#context.listeners.shared(), this.#http.ports.http, this.#http.unopened())
+  }
 
   /** Empty while clients outside the cluster can use this node. */
   whyNotServing(): readonly string[] {

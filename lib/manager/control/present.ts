@@ -190,6 +190,13 @@ export function reservationsOf(view: View, node: string, counts = (_service: str
   }
 }
 
+/** The reasons for closed ports would not fit into a list of thousands of nodes. */
+function presentLoad(load: NodeLoad | undefined): NodeLoad | undefined {
+  if (load === undefined) return undefined
+  const { closedPorts: _, ...figures } = load
+  return figures
+}
+
 const silentNode = { state: 'unknown', why: 'does not answer, and no leader can record that', load: undefined } as const
 
 export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
@@ -211,7 +218,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
     labels: node.labels,
     description: node.description,
     ...reservationsOf(view, node.id),
-    load: facts.load(node.id),
+    load: presentLoad(facts.load(node.id)),
     ...(node.state !== 'down' && facts.isSilent?.(node) && silentNode),
   }
 }

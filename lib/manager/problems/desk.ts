@@ -3,21 +3,24 @@
 import type { Clock } from '../../base/clock.js'
 import type { NodeLoad } from '../../contract/nodes.js'
 import type { ProblemList } from '../../contract/problems.js'
-import type { RouteCertificate } from '../../contract/routes.js'
 import type { Status } from '../../contract/status.js'
 import type { Membership } from '../../dispatcher/index.js'
 import type { Node } from '../../model/node.js'
 import type { Task } from '../../model/task.js'
 import type { Store } from '../../store/store.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
-import { type Audience, type Dated, dated, findAll, listFor } from './list.js'
+import type { End } from './answer.js'
+import type { Facts } from './facts.js'
+import { type Audience, type Dated, findAll, listFor } from './list.js'
+import { findUnchecked } from './of-nodes.js'
+import { OpenProblems } from './open-problems.js'
 
 export interface DeskWorld {
   readonly clock: Clock
   readonly store: Pick<Store, 'view' | 'time'>
   readonly node: string
   readonly membership: Membership | undefined
-  readonly usage: Pick<UsageWatch, 'lately'>
+  readonly usage: Pick<UsageWatch, 'lately' | 'lastRequests' | 'unreported'>
   status(): Status
   /** The raft ids of the voters, and of those that answer. */
   voters(): { readonly all: readonly number[]; readonly answering: ReadonlySet<number> }
@@ -26,7 +29,7 @@ export interface DeskWorld {
   waitsFor(task: Task): string | undefined
   leading(): boolean
   queueKeeper(): { workersOf(queue: string): number }
-  routeCertificates(): readonly RouteCertificate[]
+  routeCertificates(): Facts['certificates']
 }
 
 const itemsMax = 500
@@ -39,9 +42,10 @@ export class ProblemDesk {
   /** Why the last delivery to the webhook failed. */
   webhookFailure: string | undefined
   readonly #world: DeskWorld
-  readonly #certificates: () => readonly RouteCertificate[]
+  readonly #certificates: () => Facts['certificates']
   readonly #look: (key: string) => readonly Dated[]
-  #seen = { atMs: Number.NEGATIVE_INFINITY, sinceMs: new Map() as ReadonlyMap<string, number> }
+  #open = new OpenProblems()
+  #lookedAtMs = Number.NEGATIVE_INFINITY
   #leaderlessSinceMs: number | undefined
   #hadLeader = false
   #regainedAtMs = Number.NEGATIVE_INFINITY
@@ -89,7 +93,11 @@ export class ProblemDesk {
 
   /** The ids of all problems of the last look, including those within their grace time. */
   seenIds(): Iterable<string> {
-    return this.#seen.sinceMs.keys()
+    return this.#open.seenIds()
+  }
+
+  endOf(id: string): End | undefined {
+    return this.#open.endOf(id)
   }
 
   list(audience: Audience): ProblemList {
@@ -97,10 +105,16 @@ export class ProblemDesk {
     const all = listFor(problems, audience)
     const lost = problems.find(({ id }) => id === 'quorum')
     const asOfMs = lost === undefined ? this.#world.clock.wallMs() : this.#hadLeader ? lost.sinceMs : undefined
+    const { store, load, usage } = this.#world
+    const unchecked =
+      audience.seesCluster && !lost
+        ? findUnchecked({ view: store.view(), nowMs: store.time.peek(), load }, usage.unreported())
+        : []
     return {
       items: all.slice(0, itemsMax),
       omitted: Math.max(0, all.length - itemsMax),
       stale: lost !== undefined,
+      ...(unchecked.length > 0 && { unchecked }),
       ...(asOfMs !== undefined && { asOf: new Date(asOfMs) }),
     }
   }
@@ -122,7 +136,7 @@ export class ProblemDesk {
     const { all } = voters()
     // A link outlives a frozen peer for a while, so the count of links is too high.
     const silent = [...view.nodes()].filter((node) => all.includes(node.raftId ?? 0) && isSilent(node))
-    const found = findAll({
+    const facts: Facts = {
       view,
       nowMs,
       wallMs,
@@ -133,14 +147,14 @@ export class ProblemDesk {
       load,
       waitsFor: (task) => (task.observed === 'pending' ? pendingWhy(task) : waitsFor(task)),
       requestsOf: (service) => usage.lately(service),
+      lastRequestsOf: (service) => usage.lastRequests(service),
       workersOf: (queue) => (this.#world.leading() ? this.#world.queueKeeper().workersOf(queue) : undefined),
       certificates: this.#certificates(),
       webhookFailure: view.webhook() && this.webhookFailure,
-    })
-    const before = clock.now() - this.#seen.atMs < rememberedMs ? this.#seen.sinceMs : new Map<string, number>()
-    const { problems, sinceMs } = dated(found, before, nowMs)
-    this.#seen = { atMs: clock.now(), sinceMs }
-    return problems
+    }
+    if (clock.now() - this.#lookedAtMs >= rememberedMs) this.#open = new OpenProblems()
+    this.#lookedAtMs = clock.now()
+    return this.#open.look(facts, findAll(facts))
   }
 }
 

@@ -6,6 +6,7 @@ import type { RouteCertificate } from '../../contract/routes.js'
 import type { Node } from '../../model/node.js'
 import { isTerminal, type Task, taskId } from '../../model/task.js'
 import type { View } from '../../store/view.js'
+import type { LastRequests } from '../usage/last-requests.js'
 
 export interface Facts {
   readonly view: View
@@ -25,21 +26,38 @@ export interface Facts {
   waitsFor(task: Task): string | undefined
   /** A service's requests in the last 10 to 20 s. */
   requestsOf(service: string): { readonly requests: number; readonly errors: number }
+  /** How a service's last requests ended, however long ago. Undefined if this manager has seen none. */
+  lastRequestsOf(service: string): LastRequests | undefined
   /** The connected workers of a queue, by its key. Only the leader knows. */
   workersOf(queue: string): number | undefined
-  readonly certificates: readonly RouteCertificate[]
+  readonly certificates: readonly (RouteCertificate & { readonly pem?: string | undefined })[]
   /** Why the last delivery to the webhook failed. */
   readonly webhookFailure: string | undefined
 }
 
+/** The first word of a problem's id. Each topic needs an ending in `open-problems`. */
+export type Topic =
+  | Exclude<Problem['kind'], 'unreachable'>
+  | 'ports'
+  | 'reach'
+  | 'blobs'
+  | 'disk'
+  | 'volumeBytes'
+  | 'namespace'
+  | 'purge'
+export type ProblemId = Topic | `${Topic}/${string}`
+
 /** A problem before it is folded into its cause. */
 export interface Found extends Omit<Problem, 'since' | 'stale' | 'affects' | 'namespace'> {
+  readonly id: ProblemId
   /** The namespace, also `default`. Absent for a problem of the cluster itself. */
   readonly scope?: string
   /** Absent if no record shows the beginning. */
   readonly sinceMs?: number | undefined
   /** The problem is listed only once it has lasted this long. */
   readonly graceMs?: number
+  /** The problem comes and goes, so a recovery counts only once it has been absent this long. */
+  readonly relapseMs?: number
   /** The ids of problems that explain this one. If one of them is listed, this problem becomes a part of it. */
   readonly causes?: readonly string[]
   /** What the cause's entry says about this problem. Default: the title. */
@@ -50,7 +68,7 @@ export interface Found extends Omit<Problem, 'since' | 'stale' | 'affects' | 'na
   readonly isLive?: boolean
 }
 
-export function nodeProblemId(node: string): string {
+export function nodeProblemId(node: string): ProblemId {
   return `node/${node}`
 }
 

@@ -8,6 +8,7 @@ import { findBlobs, findCertificates, findTransfers, findVolumes } from './of-da
 import { findDisks, findEarlierData, findUnmeasured } from './of-disks.js'
 import { findDuties } from './of-duties.js'
 import { findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
+import { findPorts } from './of-ports.js'
 import { findPurges } from './of-purges.js'
 import { findQueues } from './of-queues.js'
 import { findServices } from './of-services.js'
@@ -52,6 +53,7 @@ export function findAll(facts: Facts): readonly Found[] {
     ...findQuorum(facts),
     ...nodes.values(),
     ...findServices(facts, nodes),
+    ...findPorts(facts),
     ...findDuties(facts),
     ...findQueues(facts),
     ...findCertificates(facts),
@@ -84,7 +86,7 @@ export function dated(found: readonly Found[], before: ReadonlyMap<string, numbe
   const all = found.map((each): Dated => ({ ...each, sinceMs: Math.min(each.sinceMs ?? nowMs, before.get(each.id) ?? nowMs) }))
   return {
     problems: all.filter(({ sinceMs, graceMs = 0 }) => nowMs - sinceMs >= graceMs),
-    sinceMs: new Map(all.map(({ id, sinceMs }) => [id, sinceMs])) as ReadonlyMap<string, number>,
+    sinceMs: new Map<string, number>(all.map(({ id, sinceMs }) => [id, sinceMs])),
   }
 }
 
@@ -112,7 +114,8 @@ export function listFor(all: readonly Dated[], { namespace, seesCluster }: Audie
 function rootOf(problem: Dated, byId: ReadonlyMap<string, Dated>): Dated {
   let root = problem
   for (let steps = 0; steps < chainMax; steps++) {
-    const cause = root.causes?.map((id) => byId.get(id)).find((each) => each !== undefined)
+    // A problem that may be over must not hide one that is certain.
+    const cause = root.causes?.map((id) => byId.get(id)).find((each) => each !== undefined && (problem.unknown || !each.unknown))
     if (cause === undefined) return root
     root = cause
   }
@@ -120,13 +123,14 @@ function rootOf(problem: Dated, byId: ReadonlyMap<string, Dated>): Dated {
 }
 
 function worstOf(root: Dated, effects: readonly Dated[]): Dated {
-  return root.severity === 'warning' && effects.some(({ severity }) => severity === 'critical')
+  return root.severity === 'warning' && effects.some(({ severity, unknown }) => severity === 'critical' && !unknown)
     ? { ...root, severity: 'critical' }
     : root
 }
 
 function byWeight(a: Dated, b: Dated): number {
   return (
+    Number(!b.unknown) - Number(!a.unknown) ||
     Number(b.severity === 'critical') - Number(a.severity === 'critical') ||
     kindsInOrder.indexOf(a.kind) - kindsInOrder.indexOf(b.kind) ||
     a.sinceMs - b.sinceMs ||
@@ -136,13 +140,16 @@ function byWeight(a: Dated, b: Dated): number {
 
 function present(root: Dated, effects: readonly Dated[], isStale: boolean): Problem {
   const { id, kind, severity, title, scope, service, node, checkedAt } = root
+  const unknown = root.unknown ?? (isStale && !root.isLive && 'without a leader, the records may be out of date')
   const crash = root.crash ?? effects.find((each) => each.service === service && each.crash)?.crash
   // The title of the quorum's entry names the silent managers already.
   const named = effects.filter((each) => each.kind !== 'node')
   const more = named.length > effectsNamed && `and ${named.length - effectsNamed} more`
   const detail = joined(
     root.detail,
-    ...named.slice(0, effectsNamed).map((each) => withFlag(each.asEffect ?? each.title, each)),
+    ...named
+      .slice(0, effectsNamed)
+      .map((each) => `${each.unknown ? 'last known: ' : ''}${withFlag(each.asEffect ?? each.title, each)}`),
     more,
   )
   const affects = [...new Set(effects.flatMap((each) => (each.service === service ? [] : (each.service ?? []))))].slice(
@@ -163,7 +170,7 @@ function present(root: Dated, effects: readonly Dated[], isStale: boolean): Prob
     ...(affects.length > 0 && { affects }),
     ...(crash && { crash }),
     ...(checkedAt && { checkedAt }),
-    ...(isStale && !root.isLive && { stale: true }),
+    ...(unknown && { stale: true, unknown }),
   }
 }
 

@@ -10,7 +10,10 @@ import { type BlobUse, blobUses, wordsOfUses } from '../../store/nouns/blob/quer
 import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfSpare } from '../../store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import { liveHolders, shelvesOf, takersOf } from '../blobs/placement.js'
-import { type Facts, type Found, joined, nodeProblemId } from './facts.js'
+import { renewalMs } from '../http/certificates.js'
+import { type Answer, closed, headOf, recovered, unknown } from './answer.js'
+import { type Facts, type Found, joined, nodeProblemId, type ProblemId } from './facts.js'
+import { endOfUnmeasured } from './of-disks.js'
 
 /** The person who asked for a move or a restore has seen its failure, so it is listed only this long. */
 const failedTransferMs = 600_000
@@ -37,6 +40,16 @@ export function* findCertificates({ view, certificates }: Facts): Generator<Foun
       sinceMs: state === 'expired' ? notAfter?.getTime() : undefined,
     }
   }
+}
+
+/** A new leader does not know that the last order failed. */
+export function endOfCertificate({ certificates, wallMs }: Facts, subject: string): Answer {
+  const [, host] = headOf(subject)
+  const certificate = certificates.find((each) => each.host === host)
+  if (certificate === undefined) return closed('no route uses it any more')
+  const { state, source, pem } = certificate
+  if (state === 'valid' && (source === 'secret' || renewalMs(pem) > wallMs)) return recovered
+  return unknown('no new certificate has arrived')
 }
 
 export function* findTransfers(facts: Facts): Generator<Found> {
@@ -113,6 +126,34 @@ function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: reado
   return { ...volume, title: `The ${kind} of the ${data} to ${to.nodeName} waits`, sinceMs: undefined, causes }
 }
 
+function newestTransfer({ view }: Facts, name: string, kind: string): Transfer | undefined {
+  const all = [...view.transfers()].filter((each) => each.kind === kind && each.names.includes(name))
+  return all.sort((a, b) => a.startedAtMs - b.startedAtMs).at(-1)
+}
+
+export function endOfVolume(facts: Facts, subject: string): Answer {
+  // The name of a directory has slashes too.
+  const [, name = '', kind = ''] = /^(.*)\/(\w+)$/s.exec(subject) ?? []
+  if (kind === 'unmeasured') return endOfUnmeasured(facts, name)
+  const transfer = newestTransfer(facts, name, kind)
+  if (transfer?.phase === 'done') return recovered
+  if (transfer !== undefined && isActive(transfer)) return unknown(`a ${kind} is under way`)
+  return closed(`the ${kind} was ${transfer?.phase === 'cancelled' ? 'cancelled' : 'not repeated'}`)
+}
+
+export function endOfCopies(facts: Facts, subject: string, sinceMs: number): Answer {
+  const { view } = facts
+  const name = view.volume(subject) ? subject : subject.replace(/\/(away|overdue)$/, '')
+  if (homeOf(view, name) === undefined) return closed('the data was removed')
+  if (subject === `${name}/away`) return copiesOf(view, name).length > 0 ? recovered : closed('its copies were removed')
+  const copy = newestTransfer(facts, name, 'copy')
+  const copiedAtMs = copy?.phase === 'done' ? copy.phaseAtMs : (newestGoodCopyOf(view, name)?.atMs ?? 0)
+  if (copiedAtMs >= sinceMs) return recovered
+  if (!schedulesOf(view).some(({ names }) => names.includes(name))) return closed('the data no longer has a schedule')
+  if (copy === undefined || copy.phase === 'done') return closed('by the present schedule, no copy is due')
+  return unknown('no copy has succeeded since', subject === name ? undefined : `copies/${name}`)
+}
+
 /** Finds data whose copies are all out of reach. */
 export function* findVolumes({ view }: Facts): Generator<Found> {
   const copied = new Set([...view.spares()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
@@ -138,11 +179,11 @@ export function* findVolumes({ view }: Facts): Generator<Found> {
 export function* findBlobs({ view }: Facts): Generator<Found> {
   if (view.blobCount() === 0) return
   const shelves = shelvesOf(view)
-  const groups = new Map<string, { readonly isLost: boolean; readonly uses: [BlobUse, ...BlobUse[]] }>()
+  const groups = new Map<ProblemId, { readonly isLost: boolean; readonly uses: [BlobUse, ...BlobUse[]] }>()
   for (const use of blobUses(view)) {
     const copies = liveHolders(view, use.blob).length
     if (copies > 1 || (copies === 1 && takersOf(view, use.blob, shelves).length === 0)) continue
-    const id = `blobs/${namespaceOf(use.blob)}/${copies === 0 ? 'lost' : 'single'}`
+    const id: ProblemId = `blobs/${namespaceOf(use.blob)}/${copies === 0 ? 'lost' : 'single'}`
     if (!groups.get(id)?.uses.push(use)) groups.set(id, { isLost: copies === 0, uses: [use] })
   }
   for (const [id, { isLost, uses }] of groups) {
@@ -162,4 +203,14 @@ export function* findBlobs({ view }: Facts): Generator<Found> {
       causes: [...holders].filter((node) => view.node(node)?.state === 'down').map(nodeProblemId),
     }
   }
+}
+
+export function endOfBlobs({ view }: Facts, subject: string): Answer {
+  const [namespace, lack] = headOf(subject)
+  const copies = [...blobUses(view)].flatMap(({ blob }) =>
+    namespaceOf(blob) === namespace ? liveHolders(view, blob).length : [],
+  )
+  if (copies.length === 0) return closed('nothing uses them any more')
+  if (copies.includes(0)) return unknown('their node is down', `blobs/${namespace}/lost`)
+  return lack === 'single' && copies.includes(1) ? closed('no other node can take a copy') : recovered
 }

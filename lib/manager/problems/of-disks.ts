@@ -1,15 +1,16 @@
 /** Finds namespaces over their quota, writers that filled a disk, and the data of earlier namespaces. Pure. */
 
-import { listOf } from '../../model/host-measures.js'
+import { limits, listOf } from '../../model/host-measures.js'
 import { namespaceOf, qualifiedName } from '../../model/namespace.js'
 import type { Task } from '../../model/task.js'
 import { dataWords } from '../../model/volume.js'
 import { quotaOf } from '../../store/nouns/namespace/quotas.js'
-import { namespaceOfData } from '../../store/nouns/volume/queries.js'
+import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
 import { earlierData } from '../disks/earlier.js'
 import { excessOf, holdsOn, remedyOf } from '../disks/holds.js'
 import { bindingsByNode } from '../disks/sizes.js'
-import { type Facts, type Found, joined } from './facts.js'
+import { type Answer, askNode, askService, closed, headOf, recovered, unknown } from './answer.js'
+import { type Facts, type Found, joined, type ProblemId } from './facts.js'
 
 export function* findDisks({ view }: Facts): Generator<Found> {
   const holds = [...view.disks()].flatMap(({ node, holds }) =>
@@ -47,6 +48,29 @@ export function* findDisks({ view }: Facts): Generator<Found> {
   }
 }
 
+export function endOfFiller(facts: Facts, subject: string): Answer {
+  const [node, service] = headOf(subject)
+  const freeBytes = facts.load(node)?.diskFreeBytes ?? 0
+  const answer =
+    freeBytes > limits.diskFreeBytes.stop
+      ? recovered
+      : closed('its tasks may start again, but the disk is not known to have room')
+  return askService(facts, service, () => askNode(facts, node, () => answer))
+}
+
+export function endOfQuota({ view }: Facts, namespace: string): Answer {
+  return quotaOf(view, namespace, 'volumeBytes') === undefined ? closed('the quota or its namespace was removed') : recovered
+}
+
+export function endOfUnmeasured(facts: Facts, name: string): Answer {
+  const { view } = facts
+  const node = homeOf(view, name)?.node
+  if (node === undefined) return closed('the data was removed')
+  if (view.disk(node)?.sizes.some((size) => size.name === name)) return recovered
+  if (quotaOf(view, namespaceOfData(view, name), 'volumeBytes') === undefined) return closed('the quota was removed')
+  return askNode(facts, node, () => unknown('no size has been reported'))
+}
+
 /** A quota counts data without a size as empty. */
 export function* findUnmeasured({ view }: Facts): Generator<Found> {
   for (const [id, names] of bindingsByNode(view)) {
@@ -77,11 +101,11 @@ export function holdProblemIds({ view }: Facts, task: Task): readonly string[] {
   )
 }
 
-function fillerProblemId(service: string, node: string): string {
+function fillerProblemId(service: string, node: string): ProblemId {
   return `disk/${node}/${service}`
 }
 
-function quotaProblemId(namespace: string): string {
+function quotaProblemId(namespace: string): ProblemId {
   return `volumeBytes/${namespace}`
 }
 

@@ -1,10 +1,12 @@
 /** Finds the singletons, schedules and leader work of apps that throw. Pure. */
 
+import { failedRuns } from '../../model/failed-runs.js'
 import { type DutyRecord, nameKey } from '../../model/lease.js'
-import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import { inNamespace, namespaceOf, qualifiedName } from '../../model/namespace.js'
+import { type Answer, closed, headOf, recovered, unknown } from './answer.js'
 import type { Facts, Found } from './facts.js'
 
-/** Work that failed again and again has recovered once it has run this much longer than twice its last attempt. */
+/** Work that failed again and again may have recovered once it has run this much longer than twice its last attempt. */
 const recoveredMs = 5_000
 /** A process gives up its claim for a moment between two attempts. After this time, a duty without claims is history. */
 const unclaimedMs = 35_000
@@ -43,4 +45,16 @@ function ofDuty({ view, wallMs }: Facts, duty: DutyRecord): Found | undefined {
     scope: namespaceOf(duty),
     sinceMs: failures.at(-1)?.endedMs,
   }
+}
+
+export function endOfDuty({ view, wallMs }: Facts, subject: string): Answer {
+  const [namespace, name] = headOf(subject)
+  const key = nameKey({ ...inNamespace(namespace), name })
+  const duty = view.leases.duty(key)
+  if (duty === undefined) return closed('its record was removed')
+  const { kind, runs } = duty
+  if (runs.find(({ outcome }) => outcome === 'ok' || outcome === 'failed')?.outcome === 'ok') return recovered
+  if (view.leases.isIdle(key)) return closed('no process offers it any more')
+  const lasts = kind !== 'schedule' && runs[0]?.outcome === 'running' && failedRuns(duty, wallMs) <= 1
+  return lasts ? recovered : unknown('no run has succeeded, or lasted long enough')
 }

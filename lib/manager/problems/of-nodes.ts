@@ -3,11 +3,14 @@
 import { driverTroubles } from '../../model/driver-status.js'
 import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/host-measures.js'
 import { findLevel, softwareOf } from '../../model/level.js'
-import { isEphemeralWorker, type Node } from '../../model/node.js'
+import type { Node } from '../../model/node.js'
+import { type Answer, askNode, closed, headOf, isRetired, recovered, unknown } from './answer.js'
 import { type Facts, type Found, joined, nodeProblemId } from './facts.js'
 
 /** A new leader needs a moment to hear from every node. */
 const newLeaderMs = 3_000
+/** A node's first figures arrive within this time. */
+const firstReportMs = 10_000
 
 /** By node id, the nodes that do not answer or cannot run all tasks. */
 export function findNodes(facts: Facts): ReadonlyMap<string, Found> {
@@ -40,15 +43,18 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
     ...common,
     ...(isLast && { severity: 'critical' }),
     title: `${subject} ${state === 'down' ? 'is down' : 'does not answer'}`,
-    detail: joined(hasRecord && message, isLast && 'the loss of one more manager stops all changes'),
+    detail: joined(
+      hasRecord && message,
+      !hasRecord && facts.leaderlessSinceMs !== undefined && 'it may still answer the other managers',
+      isLast && 'the loss of one more manager stops all changes',
+    ),
     remedy:
       state === 'down'
         ? `start the peer on ${name} again; if the host is gone for good, run skein node rm ${name}`
         : `check the peer, the host and the network of ${name}`,
     ...(hasRecord ? { sinceMs: stateAtMs } : { graceMs: facts.leaderlessSinceMs === undefined ? newLeaderMs : 0 }),
     ...(isManager && isSilent && { causes: ['quorum'] }),
-    // A drained worker was stopped on purpose, and an ephemeral one is not expected back.
-    isOnlyCause: state === 'down' && !isManager && (node.availability === 'drain' || isEphemeralWorker(node)),
+    isOnlyCause: isRetired(node),
     isLive: isSilent,
   }
 }
@@ -61,6 +67,14 @@ export function findQuorum(facts: Facts): readonly Found[] {
   const needed = Math.floor(quorum.voters / 2) + 1
   const isLost = quorum.reachable < needed
   const own = view.node(self)?.name ?? self
+  // The managers out of reach may be a majority that works on.
+  const isCutOff = quorum.voters - quorum.reachable >= needed
+  const state = isCutOff
+    ? `${own} is cut off and reaches no quorum`
+    : isLost
+      ? 'The cluster has no quorum'
+      : `${own} has no leader`
+  const doubt = isCutOff ? 'it cannot know whether the others are down or work on without it; if they are down, ' : ''
   const hasSleepers = [...view.services()].some(({ autoscaled }) => autoscaled?.replicas === 0)
   const who = silent.length === 0 ? '' : `: ${names} ${silent.length === 1 ? 'does' : 'do'} not answer`
   return [
@@ -68,10 +82,10 @@ export function findQuorum(facts: Facts): readonly Found[] {
       id: 'quorum',
       kind: 'quorum',
       severity: 'critical',
-      title: `${isLost ? 'The cluster has no quorum' : 'The cluster has no leader'}${who}`,
-      detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; running tasks go on, but nothing can be changed or replaced${hasSleepers ? ', and sleeping services cannot wake' : ''}`,
+      title: `${state}${who}`,
+      detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; ${doubt}running tasks go on, but nothing can be changed or replaced${hasSleepers ? ', and sleeping services cannot wake' : ''}`,
       remedy: isLost
-        ? `bring back ${names || 'the other managers'}, or mend the network of ${own}; if they are lost for good, see skein raft recover`
+        ? `run skein status on ${names || 'the other managers'}; then mend the network of ${own}, or bring them back; only if they are lost for good, see skein raft recover`
         : "if no election succeeds within seconds, check the managers' network, disks and logs",
       sinceMs,
       isLive: true,
@@ -133,6 +147,46 @@ export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): 
       causes: [nodeProblemId(id)],
     }
   }
+}
+
+export function endOfHost(facts: Facts, subject: string): Answer {
+  const [id, check] = headOf(subject)
+  return askNode(facts, id, ({ name, role }) => {
+    // Only a check without findings deletes the record.
+    if (check === 'check') return recovered
+    if (check === 'log' && role !== 'manager') return closed(`${name} is no longer a manager`)
+    if (check === 'clocks' && id === facts.self) return closed(`${name} leads now, so the other clocks are compared with its own`)
+    const [load, measure] = [facts.load(id), (hostMeasures as Record<string, HostMeasure>)[check]]
+    if (check === 'datagrams' && load && load.datagrams === undefined) return closed(`${name} no longer uses datagrams`)
+    const isGood = check === 'datagrams' ? load?.datagrams : load && measure?.value(load, facts.wallMs) !== undefined
+    return isGood ? recovered : unknown(`${name} has not reported a good figure`)
+  })
+}
+
+/**
+ * What could not be checked on nodes that have no entry for that reason.
+ * @param uncounted The nodes whose requests are not reported.
+ */
+export function findUnchecked(
+  { view, nowMs, load }: Pick<Facts, 'view' | 'nowMs' | 'load'>,
+  uncounted: readonly Node[],
+): readonly string[] {
+  const nodes = [...view.nodes()]
+  const line = (what: string, lacking: readonly Node[]): readonly string[] => {
+    const names = lacking.flatMap(({ name, state, stateAtMs }) =>
+      state === 'ready' && nowMs - stateAtMs >= firstReportMs ? name : [],
+    )
+    return names.length === 0 ? [] : [`the ${what} of ${listOf(names.sort())}`]
+  }
+  const [unmeasured, unlisted] = [nodes.filter(({ id }) => !load(id)), nodes.filter(({ id }) => !load(id)?.closedPorts)]
+  return [...line('disk, clock and certificate', unmeasured), ...line('ports', unlisted), ...line('requests', uncounted)]
+}
+
+export function endOfReleases(facts: Facts): Answer {
+  const own = facts.view.node(facts.self)
+  const version = own && softwareOf(own)?.version
+  const other = [...facts.view.nodes()].find((node) => (softwareOf(node)?.version ?? version) !== version && !isRetired(node))
+  return other === undefined ? recovered : unknown(`${other.name} is down, and ran another release`, nodeProblemId(other.id))
 }
 
 export function findReleases({ view }: Facts): readonly Found[] {

@@ -2,8 +2,9 @@
 
 import { autoscaleDefaults } from '../../model/autoscale.js'
 import { nameKey } from '../../model/lease.js'
-import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import { inNamespace, namespaceOf, qualifiedName } from '../../model/namespace.js'
 import type { QueueRecord } from '../../model/queue.js'
+import { type Answer, closed, headOf, recovered, unknown } from './answer.js'
 import { counted, type Facts, type Found } from './facts.js'
 
 /** Workers are absent for a shorter time during an election or a restart. */
@@ -41,6 +42,17 @@ function ofNoWorker({ view, workersOf }: Facts, queue: QueueRecord): Found | und
     remedy: `${start}; if the jobs are meant to wait, run skein queue pause ${asArgument(queue)}`,
     graceMs: scaled ? Math.max(absentMs, scaled.autoscale?.wakeTimeoutMs ?? autoscaleDefaults.wakeTimeoutMs) : absentMs,
   }
+}
+
+export function endOfQueue({ view, workersOf }: Facts, subject: string): Answer {
+  const [what, path] = headOf(subject)
+  const [namespace, name] = headOf(path)
+  const key = nameKey({ ...inNamespace(namespace), name })
+  const [queue, workers] = [view.queues.record(key), workersOf(key)]
+  if (queue === undefined) return closed('the queue was removed')
+  if (what === 'dead') return closed('its dead jobs were retried or deleted')
+  if (workers === undefined) return unknown('only the leader knows the workers')
+  return workers > 0 ? recovered : closed(queue.isPaused ? 'the queue was paused' : 'no job waits any more')
 }
 
 function about(queue: QueueRecord, what: string, words: string) {

@@ -6,10 +6,12 @@ import { isOneOff } from '../../model/one-off.js'
 import { resolveDependency } from '../../model/order.js'
 import type { Service } from '../../model/service.js'
 import { presentService } from '../control/present.js'
+import { type Answer, askService, closed, recovered, unknown } from './answer.js'
 import { crashOf, type Facts, type Found, joined } from './facts.js'
+import { closedEverywhere, ofReach } from './of-ports.js'
 import { ofTasks, tasksProblemId } from './of-tasks.js'
 import { ofAutoscaler, ofErrors } from './of-traffic.js'
-import { slotsForEach } from './slot-troubles.js'
+import { isServer, slotsForEach } from './slot-troubles.js'
 
 /** A rollout may lack room for a moment, while a stopped task ends. */
 const stuckMs = 10_000
@@ -18,7 +20,7 @@ const gateMs = 5_000
 
 /** @param nodes The problems of nodes, by node id. */
 export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): Generator<Found> {
-  const slotsMax = slotsForEach(facts)
+  const [slotsMax, closedPorts] = [slotsForEach(facts), closedEverywhere(facts)]
   for (const service of facts.view.services()) {
     // The caller of a one-off job gets its outcome, and a pre-deploy job shows in the gate of its service.
     if (isOneOff(service.spec)) continue
@@ -31,7 +33,8 @@ export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): 
     const others = [
       ofJob(facts, service, shown),
       ofNoNode(service, shown),
-      ofErrors(facts, service, nodes),
+      ofReach(shown, closedPorts),
+      ofErrors(facts, service, shown, nodes),
       ofAutoscaler(service),
     ]
     for (const each of [...found, ...others]) if (each !== undefined) yield each
@@ -94,6 +97,22 @@ function ofRollout(
   return { ...failed, sinceMs: stuckSinceMs, title: `The rollout of ${subject} is stuck`, remedy }
 }
 
+export function endOfRollout(facts: Facts, id: string): Answer {
+  return askService(facts, id, ({ gate, rollout, portCheck, running, job, asleep }, service) => {
+    if (gate !== undefined) return unknown('the new version waits to start')
+    if (service.rollout?.rollback !== undefined) return closed('the update was given up for the earlier version')
+    if (rollout?.phase === 'paused') return closed('the rollout was paused on request')
+    if (rollout?.canary?.state === 'waiting') return closed('a canary waits for its promotion')
+    if (asleep) return closed('the service has gone to sleep')
+    if (rollout !== undefined && rollout.phase !== 'completed') return unknown('a rollout is under way')
+    const serves = job !== undefined || (running > 0 && portCheck === undefined)
+    if (serves) return recovered
+    return isServer(service.spec)
+      ? unknown('no task serves yet', tasksProblemId(id))
+      : closed('it no longer waits, but no task runs now')
+  })
+}
+
 /** A first version has no rollout that would fail. */
 function ofPort(service: Service, { name, portCheck, why = '' }: Shown): Found | undefined {
   if (portCheck?.state !== 'failed') return undefined
@@ -136,6 +155,13 @@ function ofJob({ view }: Facts, service: Service, { name, job, gate, why }: Show
     sinceMs: failures[0]?.endedAtMs,
     ...crashOf([...view.census(service.id).failures].sort((a, b) => b.observedAtMs - a.observedAtMs)[0]),
   }
+}
+
+export function endOfJob(facts: Facts, id: string, sinceMs: number): Answer {
+  return askService(facts, id, ({ job }, { succeededAtMs = 0 }) => {
+    if (job?.state === 'succeeded' || succeededAtMs > sinceMs) return recovered
+    return job === undefined ? closed('the service is no longer a job') : unknown('no run has succeeded since', `rollout/${id}`)
+  })
 }
 
 /** A global service that suits no node asks for no task. */

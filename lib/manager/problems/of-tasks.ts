@@ -8,16 +8,19 @@ import { taskId } from '../../model/task.js'
 import { activeTransferOf } from '../../store/nouns/transfer/queries.js'
 import { boundVolumesOfTask } from '../../store/nouns/volume/queries.js'
 import { copyNote, homesNote } from '../volumes/homes-note.js'
-import { counted, crashOf, type Facts, type Found, joined, nodeProblemId } from './facts.js'
+import { type Answer, askService, closed, recovered, unknown } from './answer.js'
+import { counted, crashOf, type Facts, type Found, joined, nodeProblemId, type ProblemId } from './facts.js'
 import { holdProblemIds } from './of-disks.js'
-import { type SlotTrouble, troubleKinds, troublesOf } from './slot-troubles.js'
+import { isServer, type SlotTrouble, slotsRead, troubleKinds, troublesOf } from './slot-troubles.js'
 
 /** How long tasks may start, while none serves and while others serve. The first is below the 10 s after which clients' failures need a cause. */
 const startMs = { alone: 5_000, beside: 120_000 } as const
 /** The scheduler's first reason may pass at once, as when the task before still holds a port. */
 const placeMs = 1_000
+/** Longer than `startMs.alone`, so that a known cause comes first. */
+const outageMs = 7_000
 
-export function tasksProblemId(service: string): string {
+export function tasksProblemId(service: string): ProblemId {
   return `tasks/${service}`
 }
 
@@ -39,16 +42,17 @@ export function ofTasks(
   const running = [...view.runningOfService(service.id).values()].reduce((sum, count) => sum + count, 0) - away.count
   const isShort = isJob || running + finished < desired
   const isOut = !isJob && desired > finished && running + away.mayServe <= notReady
-  const counts = ({ kind, sinceMs = nowMs, task }: SlotTrouble): boolean => {
+  const counts = ({ kind, sinceMs = nowMs, task, isOnTrial }: SlotTrouble): boolean => {
+    if (isOnTrial) return away.count === 0
     if (kind === 'unhealthy' || kind === 'looping') return true
     if (kind === 'pending' && nowMs - sinceMs >= placeMs && facts.waitsFor(task) !== undefined) return isShort
     if (kind === 'pending' || kind === 'starting') return isShort && nowMs - sinceMs >= (isOut ? startMs.alone : startMs.beside)
     return isShort
   }
-  const order = ({ kind }: SlotTrouble): number => troubleKinds.indexOf(kind)
+  const order = ({ kind, isOnTrial }: SlotTrouble): number => (isOnTrial ? troubleKinds.length : troubleKinds.indexOf(kind))
   const worst = troubles.sort((a, b) => order(a) - order(b)).find(counts)
   const isAway = away.count > 0 && running < desired
-  if (worst === undefined && !isAway) return undefined
+  if (worst === undefined && !isAway) return isOut || running === 0 ? ofOutage(facts, service, shown) : undefined
   const isOfNodes = worst === undefined || worst.kind === 'node'
   const causes = [...new Set([...(worst?.node === undefined ? [] : [worst.node]), ...away.nodes])]
   const subject = qualifiedName(service, name)
@@ -56,7 +60,7 @@ export function ofTasks(
     ? `Job ${subject} makes no progress`
     : worst?.kind === 'looping' || (worst?.kind === 'failing' && !isShort)
       ? `${subject} keeps crashing`
-      : `${subject} runs ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${shown.ready === undefined ? 'healthy' : 'ready'}`}`
+      : `${subject} ${isAway && facts.leaderlessSinceMs !== undefined ? 'is known to run' : 'runs'} ${running} of ${counted(desired, 'task')}${unready === 0 ? '' : `, ${unready} not ${shown.ready === undefined ? 'healthy' : 'ready'}`}`
   const { reason, remedy, ways } = worst === undefined ? { reason: '', remedy: '', ways: '' } : explain(facts, name, worst)
   const holds = worst === undefined ? [] : holdProblemIds(facts, worst.task)
   const isLoopOfAll = troubles.filter(({ kind }) => kind === 'looping').length >= running
@@ -71,10 +75,46 @@ export function ofTasks(
     scope: namespaceOf(service),
     service: service.id,
     sinceMs: worst === undefined ? nodes.get(causes[0] ?? '')?.sinceMs : worst.sinceMs,
+    relapseMs: isJob ? 0 : (worst?.relapseMs ?? 0),
+    ...(worst?.isOnTrial && { unknown: 'it has not run for long enough yet' }),
     ...(holds.length > 0 && { causes: holds }),
     ...(isOfNodes ? { causes: causes.map(nodeProblemId) } : crashOf(worst.task)),
     asEffect: isOfNodes || holds.length > 0 ? `${title}${ways && ` (${ways})`}` : `${title}: ${reason}`,
   }
+}
+
+/** The last rule, which needs no cause: a service with a route or a port has no task that serves. */
+function ofOutage({ view }: Facts, service: Service, { id, name, job, gate, why }: Shown): Found | undefined {
+  // A gate has an entry of its own.
+  if (job !== undefined || gate !== undefined || !isServer(service.spec)) return undefined
+  const last = [...view.tasksOfSlot(id, 1)].at(-1)
+  return {
+    id: tasksProblemId(id),
+    kind: 'tasks',
+    severity: 'critical',
+    title: `${qualifiedName(service, name)} has no task that serves`,
+    detail: why ?? (last === undefined ? '' : `${name}.1 is ${last.observed}: ${last.message}`),
+    remedy: `see skein service ps ${name}; skein service restart ${name} starts new tasks`,
+    scope: namespaceOf(service),
+    service: id,
+    graceMs: outageMs,
+    ...crashOf(last),
+  }
+}
+
+export function endOfTasks(facts: Facts, id: string): Answer {
+  return askService(facts, id, ({ asleep, job, desired, running, ready = running }, service) => {
+    if (asleep) return closed('the service has gone to sleep')
+    if (job?.state === 'succeeded') return recovered
+    if (job !== undefined && job.state !== 'running') return closed('the run has ended without success')
+    const { troubles, finished } = troublesOf(facts, service, slotsRead.most, () => false)
+    // The finder leaves the tasks of a troubled node to that node's entry.
+    const hidden = troubles.find(({ kind }) => kind === 'unhealthy' || kind === 'looping')
+    if (hidden !== undefined) return unknown('its node has trouble', nodeProblemId(hidden.task.node ?? ''))
+    if (ready >= (job === undefined ? desired : 1)) return recovered
+    if (job === undefined && ready + finished >= desired) return closed('its tasks have exited with 0')
+    return unknown('its new tasks do not all run yet', `rollout/${id}`)
+  })
 }
 
 /** A new service that pulls its image or warms up has no clients to fail yet. */

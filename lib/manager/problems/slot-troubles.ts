@@ -2,7 +2,7 @@
 
 import { isFailing } from '../../model/health.js'
 import type { Service } from '../../model/service.js'
-import { endedWithNode, isTerminal, ranAtMostMs, rank, type Task, wasDisplaced } from '../../model/task.js'
+import { endedWithNode, isTerminal, ranAtMostMs, rank, settledMs, type Task, wasDisplaced } from '../../model/task.js'
 import { waitsForData } from '../../model/volume.js'
 import { isCurrent, isSuspended, slotEnd } from '../../orchestrator/index.js'
 import { homesOfTask } from '../../store/nouns/volume/queries.js'
@@ -18,14 +18,20 @@ export interface SlotTrouble {
   readonly sinceMs?: number
   /** For the kind `node`. */
   readonly node?: string
+  /** For a loop: the present task has outlived its predecessor, but has not settled yet. */
+  readonly isOnTrial?: boolean
+  /** For repeated crashes: how long a task must run to outlive them. */
+  readonly relapseMs?: number
 }
 
 /** Bounds the slots of one look, which cost 2 µs each. A service gets an equal share of them, within its own bounds. */
-const slotsRead = { all: 10_000, least: 20, most: 1_000 } as const
+export const slotsRead = { all: 10_000, least: 20, most: 1_000 } as const
 /** Crashes that lie further apart are no loop. */
 const loopMs = 600_000
-/** A task in a loop counts as recovered once it has run this much longer than twice its last attempt. */
-const recoveredMs = 10_000
+/** A task in a loop may have recovered once it has run this much longer than twice its last attempt. After `settledMs` it has. */
+const outlivedMs = 10_000
+/** Work that repeats on purpose runs, or pauses, at least this long. */
+const repeatMs = 10_000
 
 export function slotsForEach({ view }: Facts): number {
   const unsettled = [...view.services()].filter(({ id }) => view.census(id).unsteady.size > slotsRead.least).length
@@ -64,13 +70,16 @@ function ofSlot(
     ) + 1,
   )
   const [first, last] = [crashes[0], crashes.at(-1)]
+  const isLoop =
+    last !== undefined && crashes.filter(({ observed }) => observed !== 'rejected').length > 1 && ranAtMostMs(last) < loopMs
+  const relapseMs = isLoop ? 2 * ranAtMostMs(last) : 0
   if (isLive && task.observed === 'running') {
     if (isTroubled(task.node ?? '')) return undefined
     if (isFailing(task)) return { kind: 'unhealthy', task }
-    const isLoop = last !== undefined && crashes.filter(({ observed }) => observed !== 'rejected').length > 1
-    if (!isLoop || ranAtMostMs(last) >= loopMs || nowMs - task.observedAtMs > 2 * ranAtMostMs(last) + recoveredMs)
-      return undefined
-    return { kind: 'looping', task: last, ...(first && { sinceMs: first.observedAtMs }) }
+    const beyondMs = nowMs - task.observedAtMs - relapseMs
+    if (!isLoop || beyondMs > settledMs) return undefined
+    const loop = { kind: 'looping', task: last, sinceMs: (first ?? last).observedAtMs } as const
+    return beyondMs > outlivedMs ? { ...loop, isOnTrial: true } : { ...loop, relapseMs }
   }
   const end = isLive ? undefined : slotEnd(view, service.id, slot)
   if (end?.kind === 'finished') return 'finished'
@@ -81,7 +90,7 @@ function ofSlot(
   if (node !== undefined) return { kind: 'node', task, node, sinceMs }
   if (waitsForData(task.message)) return { kind: 'data', task, sinceMs }
   if (first !== undefined && last !== undefined && (task.observed !== 'pending' || task.desired === 'ready'))
-    return { kind: 'failing', task: last, sinceMs: first.observedAtMs }
+    return { kind: 'failing', task: last, sinceMs: first.observedAtMs, relapseMs }
   // A task that completes and is restarted repeats on purpose.
   if (earlier.at(-1)?.observed === 'complete' && task.desired === 'ready') return 'finished'
   return { kind: task.observed === 'pending' ? 'pending' : 'starting', task, sinceMs }
@@ -90,6 +99,11 @@ function ofSlot(
 /** True if an attempt ended through its own fault. A server has no reason to exit, even with 0. */
 function hasCrashed(attempt: Task, { spec }: Service): boolean {
   if (wasDisplaced(attempt) || endedWithNode(attempt)) return false
-  const isServer = spec.mode?.job === undefined && (spec.ports?.length ?? 0) + (spec.routes?.length ?? 0) > 0
-  return attempt.observed === 'failed' || attempt.observed === 'rejected' || (isServer && attempt.observed === 'complete')
+  if (attempt.observed !== 'complete') return attempt.observed === 'failed' || attempt.observed === 'rejected'
+  if (spec.mode?.job !== undefined) return false
+  return isServer(spec) || Math.max(ranAtMostMs(attempt), spec.restart?.delayMs ?? 0) < repeatMs
+}
+
+export function isServer({ ports = [], routes = [] }: Service['spec']): boolean {
+  return ports.length + routes.length > 0
 }

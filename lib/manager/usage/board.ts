@@ -19,6 +19,9 @@ export interface Integrals {
   readonly nodes: Map<string, Integral>
 }
 
+/** Receives each stretch of a node's traffic once. */
+type TrafficListener = (service: string, traffic: Traffic, heldMs: number) => void
+
 interface Held extends FreshRow {
   /** The integrals include the row up to this time. */
   countedMs: number
@@ -32,6 +35,11 @@ export class UsageBoard {
   readonly #rows = new Map<string, Map<string, Held>>()
   readonly #meters = new Map<string, MeterRow & { readonly atMs: number }>()
   #integrals: Integrals = { services: new Map(), nodes: new Map() }
+  readonly #counted: TrafficListener | undefined
+
+  constructor(counted?: TrafficListener) {
+    this.#counted = counted
+  }
 
   /** @param row Undefined if it was deleted, or is hidden because its node is down. */
   setRow(node: string, service: string, row: UsageRow | undefined, nowMs: number): void {
@@ -101,6 +109,7 @@ export class UsageBoard {
     const heldMs = Math.min(nowMs, this.#freshUntilMs(node)) - held.countedMs
     held.countedMs = nowMs
     if (heldMs <= 0) return
+    if (row.traffic !== undefined) this.#counted?.(service, row.traffic, heldMs)
     const cpus = totalOf(row, 'cpus')
     for (const [integrals, id] of [[this.#integrals.services, service] as const, [this.#integrals.nodes, node] as const]) {
       const integral = integrals.get(id) ?? {}

@@ -8,6 +8,7 @@ import type { View } from '../../store/view.js'
 import { type FreshRow, type Integral, UsageBoard } from './board.js'
 import { hostFigures, isProxied, rounded, trafficFigures } from './figures.js'
 import { type Figures, Series, SeriesTable, stepMs, stepsKept, sumFigures } from './hour.js'
+import { type LastRequests, withTraffic } from './last-requests.js'
 
 export interface UsageSources {
   readonly rows: ObservedRows<UsageRow>
@@ -37,7 +38,10 @@ const quiet: Figures = { requestsPerSecond: 0, errorsPerSecond: 0 }
 
 export class UsageWatch {
   readonly #world: UsageWatchWorld
-  readonly #board = new UsageBoard()
+  readonly #last = new Map<string, LastRequests>()
+  readonly #board = new UsageBoard((service, traffic, heldMs) =>
+    this.#last.set(service, withTraffic(this.#last.get(service), traffic, heldMs / 1_000, this.#world.clock.wallMs())),
+  )
   readonly #services = new SeriesTable(seriesMax.services)
   readonly #nodes = new SeriesTable(seriesMax.nodes)
   /** Has every step that this manager has seen. The step is `quiet` if all nodes reported, so that no row means no requests. */
@@ -88,6 +92,10 @@ export class UsageWatch {
     const since = this.#board.trafficSoFar(service, this.#world.clock.now())
     const count = (rate: 'requestsPerSecond' | 'errorsPerSecond'): number => ((last?.[rate] ?? 0) * stepMs + since[rate]) / 1_000
     return { requests: count('requestsPerSecond'), errors: count('errorsPerSecond') }
+  }
+
+  lastRequests(service: string): LastRequests | undefined {
+    return this.#last.get(service)
   }
 
   /** Calls the listener with a service's id when a node has sent new figures for it. Returns an unsubscribe function. */
@@ -180,6 +188,7 @@ export class UsageWatch {
     })
     this.#seen.set(step, this.unreported().length === 0 ? quiet : {})
     this.#services.keepOnly((id) => view.service(id) !== undefined)
+    for (const id of this.#last.keys()) if (view.service(id) === undefined) this.#last.delete(id)
     this.#nodes.keepOnly((id) => view.node(id) !== undefined)
     for (const [id, integral] of services)
       if (view.service(id) !== undefined) this.#services.set(id, step, figuresOf(integral, memory.services.get(id)))

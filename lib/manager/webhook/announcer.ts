@@ -40,12 +40,12 @@ export class Announcer {
     return this.#work ?? Promise.resolve()
   }
 
-  /** Returns at once, however slow the receiver is. The parameters are those of `Episodes.observe`. */
-  step(listed: readonly Problem[], present: ReadonlySet<string>): void {
+  /** Returns at once, however slow the receiver is. The parameters are those of `Episodes.observe` and `Episodes.due`. */
+  step(listed: readonly Problem[], present: ReadonlySet<string>, reasons?: ReadonlyMap<string, string>): void {
     const { clock, book } = this.#world
     this.#episodes.observe(listed, present, book.notices(), clock.now())
     if (this.#work !== undefined || clock.now() < this.#nextAtMs) return
-    const changes = this.#episodes.due(book.notices())
+    const changes = this.#episodes.due(book.notices(), reasons)
     if (changes.length === 0 && this.#unrecorded.length === 0) return
     this.#work = this.#deliver(changes).then((isDone) => {
       this.#failures = isDone ? 0 : this.#failures + 1

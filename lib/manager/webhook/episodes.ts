@@ -27,7 +27,7 @@ const changesMax = 50
 
 export type Change =
   | { readonly type: 'began'; readonly problem: Problem }
-  | { readonly type: 'ended'; readonly notice: Notice; readonly absentForMs: number }
+  | { readonly type: 'ended'; readonly notice: Notice; readonly absentForMs: number; readonly reason?: string | undefined }
 
 interface Episode {
   /** Undefined for a notice of an earlier leader, until the problem is seen. */
@@ -64,7 +64,8 @@ export class Episodes {
         continue
       }
       episode.problem = problem
-      const lastedMs = episode.lastSeenMs === this.#lookedAtMs ? nowMs - this.#lookedAtMs : 0
+      // Doubt keeps an episode open, but wakes nobody.
+      const lastedMs = episode.lastSeenMs === this.#lookedAtMs && problem.unknown === undefined ? nowMs - this.#lookedAtMs : 0
       episode.presentMs += lastedMs
       episode.criticalMs = problem.severity === 'critical' ? (episode.criticalMs ?? 0) + lastedMs : 0
     }
@@ -77,8 +78,11 @@ export class Episodes {
     this.#lookedAtMs = nowMs
   }
 
-  /** What the next message should say. It stays due until `notices` shows its delivery. */
-  due(notices: readonly Notice[]): readonly Change[] {
+  /**
+   * What the next message should say. It stays due until `notices` shows its delivery.
+   * @param reasons By id, why problems were closed without evidence of recovery.
+   */
+  due(notices: readonly Notice[], reasons?: ReadonlyMap<string, string>): readonly Change[] {
     const nowMs = this.#lookedAtMs
     const sentAs = new Map(notices.map(({ id, severity }) => [id, severity]))
     const began = [...this.#open].flatMap(([id, { problem, presentMs, criticalMs = 0 }]): Change[] => {
@@ -88,7 +92,9 @@ export class Episodes {
     })
     const ended = notices.flatMap((notice): Change[] => {
       const absentForMs = nowMs - (this.#open.get(notice.id)?.lastSeenMs ?? nowMs)
-      return nowMs >= this.#warmAtMs && absentForMs >= this.#holdMs(notice.id) ? [{ type: 'ended', notice, absentForMs }] : []
+      return nowMs >= this.#warmAtMs && absentForMs >= this.#holdMs(notice.id)
+        ? [{ type: 'ended', notice, absentForMs, reason: reasons?.get(notice.id) }]
+        : []
     })
     const isCritical = (change: Change): number => Number(change.type === 'began' && change.problem.severity === 'critical')
     return [...began.sort((a, b) => isCritical(b) - isCritical(a)), ...ended].slice(0, changesMax)

@@ -35,7 +35,10 @@ function bodyOf(lines: readonly string[], events: readonly object[], { cluster, 
 }
 
 function lineOf(change: Change): string {
-  if (change.type === 'ended') return `✅ Ended: ${change.notice.title}`
+  if (change.type === 'ended')
+    return change.reason === undefined
+      ? `✅ Ended: ${change.notice.title}`
+      : `⚪ Closed: ${change.notice.title} (${change.reason})`
   const { severity, title, detail, remedy } = change.problem
   const head = `${severity === 'critical' ? '🔴 Critical' : '🟡 Warning'}: ${title}${detail && `: ${detail}`}`
   return `${shortened(head, lineCharsMax - Math.min(remedy.length, lineCharsMax / 2))} → ${shortened(remedy, lineCharsMax / 2)}`
@@ -48,7 +51,12 @@ function shortened(text: string, charsMax: number): string {
 function eventOf(change: Change, { wallMs }: Sender): object {
   if (change.type === 'began') return change
   const { sinceMs, ...problem } = change.notice
-  return { type: 'ended', problem: { ...problem, since: new Date(sinceMs) }, endedAt: new Date(wallMs - change.absentForMs) }
+  return {
+    type: 'ended',
+    problem: { ...problem, since: new Date(sinceMs) },
+    endedAt: new Date(wallMs - change.absentForMs),
+    reason: change.reason,
+  }
 }
 
 /** A task's words must not become a line of their own, a disguised link, or a mention of a whole channel. */

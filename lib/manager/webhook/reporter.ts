@@ -20,7 +20,7 @@ export interface ReporterWorld {
   readonly clock: Clock
   readonly store: Pick<Store, 'view' | 'submit'>
   readonly storage: Storage
-  readonly desk: Pick<ProblemDesk, 'isLed' | 'look' | 'seenIds' | 'regainedAtMs' | 'lacksVoter'>
+  readonly desk: Pick<ProblemDesk, 'isLed' | 'look' | 'seenIds' | 'endOf' | 'regainedAtMs' | 'lacksVoter'>
   readonly node: string
   readonly stopping: AbortSignal
   /** Aborts when this manager's leadership ends. Undefined unless it leads. */
@@ -64,7 +64,7 @@ export class Reporter {
   }
 
   async step(): Promise<void> {
-    const { desk } = this.#world
+    const { desk, store } = this.#world
     const term = this.#world.term()
     if (!desk.isLed) {
       const isMine = this.hasRaisedAlarm || (await this.#isFirstSurvivor())
@@ -77,11 +77,13 @@ export class Reporter {
     if (this.#leading?.term !== term) this.#leading = { term, announcer: this.#announcer(this.#storeBook(term)) }
     const all = desk.look().filter(({ id }) => id !== 'webhook')
     const listed = listFor(all, everything)
-    // A new leader counts grace times from its own first look. A problem that it does not list yet has not ended.
-    const present = new Set(desk.seenIds())
-    for (const { id, isOnlyCause } of all) if (isOnlyCause) present.delete(id)
-    for (const { id } of listed) present.add(id)
-    this.#leading.announcer.step(listed, present)
+    const [present, reasons] = [new Set(desk.seenIds()), new Map<string, string>()]
+    for (const { id } of store.view().notices()) {
+      const end = desk.endOf(id)
+      if (end === undefined) present.add(id)
+      else if (end.is === 'closed') reasons.set(id, end.reason)
+    }
+    this.#leading.announcer.step(listed, present, reasons)
     await this.#adoptAlarm(isNewTerm)
   }
 

@@ -1,5 +1,6 @@
 /** Samples and smooths the load of this host and process. Publishes it on significant changes, and periodically. */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.js'
 import { type LoadRow, loadPeriodMs, type OwnHealth } from '../../contract/peers/worker-rows.js'
 
@@ -82,7 +83,8 @@ export class LoadMeter {
 }
 
 function isReportDue(told: LoadRow, now: LoadRow, sinceMs: number): boolean {
-  if (sinceMs >= loadPeriodMs || isOtherwiseReserved(told, now)) return true
+  if (sinceMs >= loadPeriodMs || isOtherwiseReserved(told, now) || !isDeepStrictEqual(told.closedPorts, now.closedPorts))
+    return true
   return sinceMs >= pauseMs && differs(told, now)
 }
 

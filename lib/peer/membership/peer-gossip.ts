@@ -201,7 +201,7 @@ export class PeerGossip implements AsyncDisposable {
   loadOf(node: string): NodeLoad | undefined {
     const said = freshLoad(this.#load.get(node, ''), this.#loadAges.ageMs(node, this.#o.clock.now()))
     if (said === undefined) return undefined
-    const { cpu, memoryFreeBytes, lagMs, diskFreeBytes, syncMs, datagrams, certificateEndsMs } = said
+    const { cpu, memoryFreeBytes, lagMs, diskFreeBytes, syncMs, datagrams, certificateEndsMs, closedPorts } = said
     const clockAheadMs = this.#clocks.aheadMs(node)
     return {
       cpu,
@@ -211,6 +211,7 @@ export class PeerGossip implements AsyncDisposable {
       ...(syncMs !== undefined && { syncMs }),
       ...(datagrams !== undefined && { datagrams }),
       ...(certificateEndsMs !== undefined && { certificateEnds: new Date(certificateEndsMs) }),
+      ...(closedPorts && { closedPorts }),
       ...(clockAheadMs !== undefined && { clockAheadMs }),
     }
   }

@@ -5,9 +5,9 @@ import type { ProblemList } from '../../contract/problems.js'
 import type { QueueStatus } from '../../contract/queues.js'
 import type { Service } from '../../contract/service-state.js'
 import type { ClusterUsage } from '../../contract/usage.js'
-import { type DutyRecord, nameKey } from '../../model/lease.js'
+import { failedRuns } from '../../model/failed-runs.js'
+import { nameKey } from '../../model/lease.js'
 import { type InNamespace, inNamespace } from '../../model/namespace.js'
-import { settledMs } from '../../model/task.js'
 import { unscopedData } from '../../model/volume.js'
 import { figuresOfData } from '../../orchestrator/volumes/figures.js'
 import { sizesByName } from '../../store/nouns/disk/queries.js'
@@ -76,7 +76,9 @@ export function workloadMetrics({ view, wallMs, services, nodes, usage, problems
     }),
     ...seriesOf(['critical', 'warning'], (severity) => ({ severity }), {
       skein_problems: (severity) => problems?.items.filter((problem) => problem.severity === severity).length,
+      skein_problems_unknown: (severity) => problems?.items.filter((each) => each.severity === severity && each.stale).length,
     }),
+    ...(problems && { skein_problems_unchecked: problems.unchecked?.length ?? Number(problems.stale) }),
   }
 }
 
@@ -154,13 +156,4 @@ function lastSuccessMs(view: View, { id, job }: Service): number {
   let endMs = 0
   for (const task of view.tasksOfService(id)) if (task.observed === 'complete') endMs = Math.max(endMs, task.observedAtMs)
   return endMs
-}
-
-/** The failures since the duty last worked. Work that is meant to go on for ever counts as working after a minute. */
-export function failedRuns({ kind, runs }: Pick<DutyRecord, 'kind' | 'runs'>, wallMs: number): number {
-  const worked = runs.findIndex(
-    ({ outcome, startedMs, endedMs = wallMs }) =>
-      outcome === 'ok' || (kind !== 'schedule' && outcome !== 'failed' && endedMs - startedMs >= settledMs),
-  )
-  return runs.slice(0, worked < 0 ? undefined : worked).filter(({ outcome }) => outcome === 'failed').length
 }

@@ -154,7 +154,10 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     datagrams: () => (peer.options.datagrams ? peer.membership?.hasDatagrams : undefined),
     certificate: () => peer.ownKeys().credentials.certificate,
   })
-  gossip.meterLoad(peer.agent, () => health.sample())
+  gossip.meterLoad(peer.agent, () => {
+    const closedPorts = peer.ingress?.closedPorts()
+    return { ...health.sample(), ...(closedPorts && { closedPorts }) }
+  })
   startMeter(peer, peer.agent)
   // The agent fails if the node was removed or its disk failed. That fails the start, or stops a running peer.
   void peer.agent.ended.then((error) => {

@@ -7,25 +7,7 @@ import { type BenchCluster, specOf } from '../../orchestrator/bench-cluster.js'
 import { JobCluster } from '../../orchestrator/job-cluster.js'
 import { World } from '../../orchestrator/rollout/world.js'
 import { mounting } from '../../scheduler/data-cluster.js'
-
-function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = {}): Facts {
-  return {
-    view: tables,
-    nowMs,
-    wallMs: nowMs,
-    self: 'm1'.padEnd(12, '0'),
-    quorum: { voters: 1, reachable: 1 },
-    leaderlessSinceMs: undefined,
-    isSilent: () => false,
-    load: () => undefined,
-    waitsFor: ({ observed }) => (observed === 'pending' ? 'no suitable node' : undefined),
-    requestsOf: () => ({ requests: 0, errors: 0 }),
-    workersOf: () => undefined,
-    certificates: [],
-    webhookFailure: undefined,
-    ...more,
-  }
-}
+import { factsOf } from './facts.js'
 
 function listOf(cluster: BenchCluster, more?: Partial<Facts>, audience: Audience = { seesCluster: true }): readonly Problem[] {
   return listFor(dated(findAll(factsOf(cluster, more)), new Map(), cluster.nowMs).problems, audience)
@@ -128,7 +110,7 @@ t.test('a lost quorum comes first, names the silent managers, and marks what may
   const isSilent: Facts['isSilent'] = ({ name }) => ['m2', 'm3'].includes(name)
   const lost = { leaderlessSinceMs: 5, quorum: { voters: 3, reachable: 1 }, isSilent }
   const [quorum, tasks, ...rest] = listOf(world, lost).filter(({ kind }) => kind !== 'releases')
-  t.match(quorum, { title: 'The cluster has no quorum: m2, m3 do not answer', since: new Date(5), stale: undefined })
+  t.match(quorum, { title: 'm1 is cut off and reaches no quorum: m2, m3 do not answer', since: new Date(5), stale: undefined })
   t.match([tasks?.kind, tasks?.stale, rest.length], ['tasks', true, 0])
   t.same(
     listOf(world, lost, { seesCluster: false, namespace: 'shop' }).map(({ id }) => id),

@@ -9,7 +9,16 @@ import { Reporter, type ReporterWorld } from '../../../lib/manager/webhook/repor
 import { MemoryStorage } from '../../../lib/storage/index.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
-const lost = { id: 'quorum', kind: 'quorum', severity: 'critical', title: 'Lost', detail: '', remedy: '', sinceMs: 0 } as const
+const lost = {
+  id: 'quorum',
+  kind: 'quorum',
+  severity: 'critical',
+  title: 'Lost',
+  detail: '',
+  remedy: '',
+  sinceMs: 0,
+  isLive: true,
+} as const
 
 async function managers(t: Test) {
   const received: string[] = []
@@ -21,7 +30,14 @@ async function managers(t: Test) {
   await once(server, 'listening')
   t.teardown(() => server.close().closeAllConnections())
   const [clock, { signal }, reporters] = [new ManualClock(), new AbortController(), new Map<string, Reporter>()]
-  const desk = { isLed: false, regainedAtMs: 0, lacksVoter: true, look: () => (desk.isLed ? [] : [lost]), seenIds: () => [] }
+  const desk = {
+    isLed: false,
+    regainedAtMs: 0,
+    lacksVoter: true,
+    look: () => (desk.isLed ? [] : [lost]),
+    seenIds: () => [],
+    endOf: () => undefined,
+  }
   let [alive, leader] = [[] as string[], undefined as string | undefined]
   const stateOf = (node: string): AlarmState => (reporters.get(node)?.hasRaisedAlarm ? 'raised' : desk.isLed ? 'led' : 'ready')
   for (const node of 'abcde') {

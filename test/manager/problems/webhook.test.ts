@@ -182,6 +182,16 @@ t.test('a task’s words stay text in a chat, and a long message is cut', async 
   t.same([events.length, events[0].problem.detail], [50, detail])
 })
 
+t.test('an end without a recovery has its reason and no tick, and keeps the fields of any end', async (t) => {
+  const end = { type: 'ended', notice: noticeOf(problem('a')), absentForMs: 0 } as const
+  const { text, events } = JSON.parse(
+    messageOfChanges([end, { ...end, reason: 'gone' }], { cluster: 'c', manager: 'm', wallMs: 0 }),
+  )
+  t.match(text, /^✅ Ended: a\n⚪ Closed: a \(gone\)\n/)
+  t.strictSame(Object.keys(events[0]), ['type', 'problem', 'endedAt'])
+  t.strictSame(events[1], { ...events[0], reason: 'gone' })
+})
+
 async function receiver(t: Test, listener: RequestListener): Promise<string> {
   const server = createServer(listener).listen(0, '127.0.0.1')
   await once(server, 'listening')

@@ -1,9 +1,11 @@
 /** Listens for HTTP and HTTPS while any service has routes, and decides what happens to each request. */
+
 import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { messageOf } from '../../../base/errors.js'
 import { portRefOf } from '../../../discovery/index.js'
 import type { CatalogService } from '../../../model/catalog.js'
+import type { ClosedPort } from '../../../model/closed-port.js'
 import { type HttpPorts, plainHost, type ResolvedRoute, RouteIndex, withoutPrefix } from '../../../model/http-route.js'
 import { collide, type PortClaim, type ResolvedPort } from '../../../model/port.js'
 import type { Destination } from '../../destination.js'
@@ -92,6 +94,14 @@ export class HttpRoutes implements ProxyPart {
     const takes = (port: ResolvedPort): boolean => collide({ ...port, port: port.published ?? 0 }, claim)
     const holder = this.#context.catalog.services().find(({ ports }) => ports.some(takes))
     return holder && `port ${claim.port} is published by service ${holder.namespace === undefined ? holder.name : holder.id}`
+  }
+
+  /** The ports that routes need, and that this node does not try to open. */
+  unopened(): readonly ClosedPort[] {
+    return this.#schemes.flatMap((name) => {
+      const why = this.whyClosed(name)
+      return why === undefined ? [] : { name, why, isIntended: true }
+    })
   }
 
   /** Why this node has no port for the routes. Undefined if it has one, or if there are no routes. */
