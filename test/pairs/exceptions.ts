@@ -47,6 +47,11 @@ export const exceptions: readonly Rule[] = [
     covers: ({ kind, host = '' }, { ledger }) => kind === 'busy-worker' && ledger.faults > 0 && ledger.vacated.has(host),
   },
   {
+    name: 'the app itself fails',
+    reason: 'No task could answer better. The judge of candour holds that the errors are listed.',
+    covers: ({ kind }, { ledger }) => kind === 'error-answer' && ledger.isAppFailing,
+  },
+  {
     name: 'a fault interrupts',
     reason: 'The drill judges the gaps of a fault. Data, settings and evidence get no such excuse.',
     covers: (finding, { ledger }) =>

@@ -4,6 +4,7 @@ import { SkeinError } from '../../lib/base/errors.js'
 import { Catalog } from '../../lib/discovery/index.js'
 import { ControlServer } from '../../lib/manager/index.js'
 import { Autoscaler } from '../../lib/manager/keepers/autoscaler.js'
+import { UsageWatch } from '../../lib/manager/usage/usage-watch.js'
 import { type Case, parseCases } from './case.js'
 import { play } from './play.js'
 
@@ -46,4 +47,13 @@ t.test("a refusal of a team's work breaks the promise of namespaces", async (t) 
 t.test('a refusal after the write breaks the promise of settings', async (t) => {
   refuseAfterwards(t, 'services.scale')
   t.equal(await brokenBy('named-volume: scale-up'), 'settings')
+})
+
+t.test('a list that misses errors, or keeps them for ever, breaks the promise of candour', async (t) => {
+  let errors = 0
+  replace(t, UsageWatch.prototype, 'lastRequests', () => undefined)
+  replace(t, UsageWatch.prototype, 'lately', () => ({ requests: 10, errors }))
+  t.equal(await brokenBy('start-first: app-fails'), 'candour')
+  errors = 10
+  t.equal(await brokenBy('start-first: scale-up'), 'candour')
 })

@@ -65,6 +65,7 @@ async function playGroups(world: World, { groups, seed }: Case, waits: string[])
     await visitors.sendGroup()
     await judge.read()
     await judge.evidence.readHistory()
+    if (wait === undefined && group === groups.at(-1)) await judge.candour.expectEmptyList()
   }
 }
 

@@ -113,7 +113,7 @@ export class Peer {
   }
 
   async #start(): Promise<void> {
-    const [{ time, network, pace }, host, clock] = [this.#world, this.#host, this.#clock]
+    const [{ time, network, pace, figures }, host, clock] = [this.#world, this.#host, this.#clock]
     const { files, storage } = this.#directory.open(clock, host.writeMs, () => host.isFull)
     const logger = this.#world.loggerOf(host.name)
     const common = { clock, random: time.random, storage, logger }
@@ -128,6 +128,7 @@ export class Peer {
       raftFiles: files,
       membership: this.#membership,
       votersWanted: undefined,
+      ...(figures && { usage: { ...figures, chores: clock } }),
     })
     this.#manager = manager
     // Gossip takes no part, so the site's visitors stand for its figures.

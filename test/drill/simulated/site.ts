@@ -1,8 +1,10 @@
 /** Three pretended hosts, and the story of what happens to them. The drill and the pairs each supply programs, proxies and a judge. */
+
 import type { TaskTraffic } from '../../../lib/agent/task-traffic.js'
 import type { Logger } from '../../../lib/base/logger.js'
 import type { ProxyAnswer, ProxyRequest } from '../../../lib/contract/peers/proxy.js'
 import type { Assigned } from '../../../lib/drivers/driver.js'
+import type { UsageSources } from '../../../lib/manager/usage/usage-watch.js'
 import { type HostName, hostNames } from '../steps.js'
 import type { Container, Data, Engine } from './engine.js'
 import { Host } from './host.js'
@@ -59,6 +61,8 @@ export abstract class Site {
   abstract proxyOf(peer: Peer, host: Host): SiteProxy
   /** The load of a service that scales by itself. It stands for the figures that gossip carries. */
   abstract requestsPerSecond(): number
+  /** The outcomes of requests, if the site has visitors. */
+  readonly figures?: Omit<UsageSources, 'chores'>
 
   /** Draws the time for a piece of an engine's work. */
   takesMs(least: number, most: number): number {

@@ -1,5 +1,5 @@
 /** Each promise has the judge of the same name. */
-export type PromiseName = 'data' | 'serving' | 'settings' | 'evidence' | 'share' | 'due' | 'namespaces' | 'settling'
+export type PromiseName = 'data' | 'serving' | 'settings' | 'evidence' | 'share' | 'due' | 'namespaces' | 'settling' | 'candour'
 
 /** What a judge holds against a promise. The fields after `text` are facts for the exceptions. */
 export interface Finding {

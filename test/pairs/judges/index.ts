@@ -6,6 +6,7 @@ import { exceptions, type Rule } from '../exceptions.js'
 import type { Answer } from '../world/proxy.js'
 import { names } from '../world/shapes.js'
 import type { World } from '../world/world.js'
+import { CandourJudge } from './candour.js'
 import { DataJudge } from './data.js'
 import { DueJudge } from './due.js'
 import { EvidenceJudge } from './evidence.js'
@@ -23,6 +24,7 @@ export class Judges implements Witness {
   readonly evidence: EvidenceJudge
   readonly share: ShareJudge
   readonly due: DueJudge
+  readonly candour: CandourJudge
   readonly broken = deferred<Finding>()
   /** The exceptions that the case has met. */
   readonly met = new Set<Rule>()
@@ -37,6 +39,7 @@ export class Judges implements Witness {
     this.evidence = new EvidenceJudge(world)
     this.share = new ShareJudge(world)
     this.due = new DueJudge(world)
+    this.candour = new CandourJudge(world)
   }
 
   finds(finding: Finding): void {
@@ -64,6 +67,7 @@ export class Judges implements Witness {
   answered(answer: Answer): void {
     this.serving.answered(answer)
     this.share.answered(answer)
+    this.candour.answered(answer)
   }
 
   /** Never resolves. */
@@ -81,5 +85,6 @@ export class Judges implements Witness {
     if (settings === ledger.settings && service.desired > 1 && this.#world.serving().length > 1) ledger.replacesLoneTask = false
     this.evidence.read(service)
     await this.due.read(service)
+    await this.candour.read(service)
   }
 }

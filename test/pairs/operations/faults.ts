@@ -1,4 +1,4 @@
-/** The drill's faults, as steps of a triple. Each hits the leader, or the host of the service's first task. */
+/** The drill's faults, as steps of a triple. Each hits the app, the leader, or the host of the service's first task. */
 import { clusterUnrest } from '../../drill/simulated/judge-rest.js'
 import { interrupt } from '../../drill/simulated/outages.js'
 import type { Fault } from '../../drill/steps.js'
@@ -13,6 +13,18 @@ export const faults = {
   'restart-peer': faultOf({ kind: 'restart-peer', host: 'db', tasks: 'stop-tasks' }),
   'restart-engine': faultOf({ kind: 'restart-engine', host: 'db' }),
   'power-cut': faultOf({ kind: 'power-cut', host: 'db', seconds: 12 }),
+  // No record shows this fault. Only the visitors' answers do.
+  'app-fails': {
+    verbs: [],
+    async play(world, meanwhile) {
+      world.tell('FAULT the app answers with errors')
+      world.ledger.isAppFailing = true
+      const mended = world.sleep(15_000).then(() => {
+        world.ledger.isAppFailing = false
+      })
+      await Promise.all([mended, meanwhile()])
+    },
+  },
 } satisfies Record<string, Operation>
 
 function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {

@@ -20,6 +20,8 @@ export class Ledger {
   readonly lastUnready = new Set<Container>()
   /** The faults that the cluster has not had time to recover from. */
   faults = 0
+  /** Every version answers with errors, as when the app's database is away. */
+  isAppFailing = false
   /** Operations have overlapped since the last rest. */
   hasOverlap = false
 

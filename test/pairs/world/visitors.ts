@@ -34,7 +34,10 @@ export class Visitors {
   }
 
   start(): void {
-    this.#world.time.clock.every(tickMs, () => {
+    const { time, figures } = this.#world
+    let ticks = 0
+    time.clock.every(tickMs, () => {
+      if ((ticks++ * tickMs) % 1_000 === 0) figures.report(time.nowMs)
       for (const visitor of this.#waiting) this.#attempt(visitor)
       this.#arrive(loads[(Object.keys(loads) as Load[]).find((load) => this.#asked.includes(load)) ?? 'few'])
     })
@@ -67,11 +70,13 @@ export class Visitors {
   }
 
   #attempt(visitor: Visitor): void {
-    const { time, judge } = this.#world
-    const answer = visitor.proxy.pass(visitor)
+    const { time, judge, figures, ledger } = this.#world
+    const passed = visitor.proxy.pass(visitor)
+    const answer = ledger.isAppFailing && passed?.status === 200 ? ({ ...passed, status: 500 } as const) : passed
     if (answer === undefined && time.nowMs < visitor.untilMs) this.#waiting.add(visitor)
     else {
       this.#waiting.delete(visitor)
+      figures.count(visitor.proxy.service?.id ?? '', answer?.status ?? 503)
       judge.answered(answer ?? { status: 503 })
     }
   }

@@ -8,6 +8,7 @@ import { type Behaviour, behaviourOf, type Program, tagOf } from '../../drill/si
 import { Site } from '../../drill/simulated/site.js'
 import { Terminal } from '../../drill/simulated/terminal.js'
 import { Judges } from '../judges/index.js'
+import { Figures } from './figures.js'
 import { Ledger } from './ledger.js'
 import { Operator } from './operator.js'
 import { VisitedProxy } from './proxy.js'
@@ -21,6 +22,7 @@ export class World extends Site {
   readonly setting: Setting
   readonly terminal: Terminal = new Terminal(this)
   readonly cluster = this.terminal.cluster
+  override readonly figures = new Figures()
   readonly ledger = new Ledger()
   readonly judge: Judges = new Judges(this)
   readonly operator: Operator = new Operator(this)

@@ -1,0 +1,39 @@
+/** Carries the visitors' outcomes to every manager, as a proxy's counter and gossip do. */
+import { TrafficCounter } from '../../../lib/discovery/index.js'
+import type { UsageSources } from '../../../lib/manager/usage/usage-watch.js'
+import type { Traffic } from '../../../lib/model/usage.js'
+
+const owner = 'visitors'
+
+export class Figures implements Omit<UsageSources, 'chores'> {
+  readonly #counter = new TrafficCounter(0)
+  readonly #observers = new Set<(row: { owner: string; key: string }) => void>()
+  #report: ReadonlyMap<string, Traffic> = new Map()
+
+  readonly ask = async () => undefined
+  readonly meters = { get: () => ({ count: 1 }), rows: () => [{ owner, key: '' }], observe: () => () => undefined }
+  readonly rows: UsageSources['rows'] = {
+    get: (_, service) => {
+      const traffic = this.#report.get(service)
+      return traffic && { traffic }
+    },
+    rows: () => [],
+    observe: (observer) => {
+      this.#observers.add(observer)
+      return () => this.#observers.delete(observer)
+    },
+  }
+
+  count(service: string, status: number): void {
+    this.#counter.arrived(service)
+    this.#counter.ended(service, { status })
+  }
+
+  /** Call once a second. */
+  report(nowMs: number): void {
+    const before = this.#report
+    this.#report = this.#counter.report(nowMs, [])
+    for (const key of new Set([...before.keys(), ...this.#report.keys()]))
+      for (const observer of this.#observers) observer({ owner, key })
+  }
+}
