@@ -110,6 +110,8 @@ export interface ErrorDetail {
   }
   /** The awaited job is dead: it used up its attempts, threw a `FinalError`, or kept losing its worker. The message has its last error. */
   ERR_SKEIN_JOB_FAILED: { readonly queue: string; readonly id: string }
+  /** The awaited job was cancelled. As the reason of a handler's signal: its job was cancelled or replaced. */
+  ERR_SKEIN_JOB_CANCELLED: { readonly queue: string; readonly id: string }
   /** No driver of this name on the peer. */
   ERR_SKEIN_NO_DRIVER: { readonly driver: string; readonly available: readonly string[] }
   /** The driver could not prepare or start the task: the task becomes `rejected` or `failed` with this reason. */

@@ -2,7 +2,7 @@
 import type { Call } from '../contract/call.js'
 import { refuseUnknown } from '../contract/call-options.js'
 import type { Params } from '../contract/control.js'
-import type { Queues } from '../contract/queues.js'
+import type { QueueStatus, Queues } from '../contract/queues.js'
 import { settingNames } from '../model/queue.js'
 import { unpackData } from '../wire/job-data.js'
 import type { Calls } from './calls.js'
@@ -15,8 +15,11 @@ export function queuesOver({ call }: Calls): Queues {
     await call('queues.configure', params, o, { name })
   }
   return {
-    list: (o) => call('queues.list', {}, o),
-    get: (queue, o) => call('queues.get', { queue }, o),
+    async list(o) {
+      const list = await call('queues.list', {}, o)
+      return { ...list, items: list.items.map(withAllCounts) }
+    },
+    get: async (queue, o) => withAllCounts(await call('queues.get', { queue }, o)),
     jobs(queue, o) {
       const { state, after, limit = 100 } = o ?? {}
       const params = { queue, limit, ...(state !== undefined && { state }), ...(after !== undefined && { after }) }
@@ -32,6 +35,7 @@ export function queuesOver({ call }: Calls): Queues {
         own: ['ids'],
       })
     },
+    cancel: (queue, ids, o) => call('queues.cancel', { queue, ids }, o),
     async purge(queue, o) {
       const ids = o?.ids
       const states = o?.states ?? [
@@ -50,6 +54,11 @@ export function queuesOver({ call }: Calls): Queues {
       await configure('queues.configure', { queue, settings }, o)
     },
   }
+}
+
+/** A manager of 0.5.0 knows no cancelled jobs. */
+function withAllCounts(status: QueueStatus): QueueStatus {
+  return { ...status, counts: { ...status.counts, cancelled: status.counts.cancelled ?? 0 } }
 }
 
 /** Refuses an id in the place of the options, which would otherwise choose all jobs. */

@@ -9,6 +9,7 @@ import {
   isInRange,
   isName,
   isNewJob,
+  jobControlLevel,
   jobStates,
   jobsPerCommand,
   type NewJob,
@@ -18,6 +19,7 @@ import {
   type ranges,
   rangeWords,
   resultBytesMax,
+  stackCharsMax,
 } from '../model/queue.js'
 import { type Call, requestIdCharsMax } from './call.js'
 import { returns, verb } from './define.js'
@@ -31,11 +33,15 @@ export type { QueueJobState, QueueTotals }
 export interface QueueSettings {
   /** The most jobs that run at once, on all workers together. Default: no limit. */
   readonly concurrencyMax?: number | null | undefined
-  /** How many completed jobs are kept. Default 10,000. */
+  /** The most attempts that start within any `rateWindowMs`, on all workers together. Default: no limit. */
+  readonly rateMax?: number | null | undefined
+  /** The window of `rateMax`. Default 1,000. */
+  readonly rateWindowMs?: number | null | undefined
+  /** How many completed and cancelled jobs are kept. Default 10,000. */
   readonly keepCompleted?: number | null | undefined
   /** How many dead jobs are kept. Default 10,000. */
   readonly keepDead?: number | null | undefined
-  /** How long a completed job is kept at most. Default: a day. */
+  /** How long a completed or cancelled job is kept at most. Default: a day. */
   readonly keepMs?: number | null | undefined
 }
 
@@ -44,7 +50,7 @@ export interface QueueStatus {
   readonly name: string
   /** Absent in `default`. */
   readonly namespace?: string
-  /** The number of jobs in each state. */
+  /** The number of jobs in each state. A cancelled or replaced job counts as active until its handler has stopped. */
   readonly counts: Readonly<Record<QueueJobState, number>>
   /** How long the oldest waiting job has been due. 0 if no job waits. */
   readonly oldestWaitingMs: number
@@ -56,6 +62,10 @@ export interface QueueStatus {
   readonly isPaused: boolean
   /** Absent if there is no limit. */
   readonly concurrencyMax?: number
+  /** Absent if there is no limit. */
+  readonly rateMax?: number
+  /** Absent unless it was set. */
+  readonly rateWindowMs?: number
   /** As in `QueueSettings`. */
   readonly keepCompleted: number
   /** As in `QueueSettings`. */
@@ -77,6 +87,8 @@ export interface QueueJobError {
   readonly reason: 'failed' | 'timeout' | 'commit' | 'lost' | 'result'
   /** At most 500 characters. */
   readonly message: string
+  /** Where the handler threw, with the error's causes, in at most 2,000 characters. A list leaves it out. */
+  readonly stack?: string
 }
 
 export interface QueueJobSummary {
@@ -96,7 +108,7 @@ export interface QueueJobSummary {
   readonly addedAt: Date
   /** When the job is or was due, when its attempt began, or when it finished, according to its state. */
   readonly at: Date
-  /** The worker of an active job. */
+  /** The worker whose handler runs. */
   readonly node?: string
   /** The size of its encoded data. */
   readonly sizeBytes: number
@@ -128,7 +140,7 @@ export interface QueueJobFilter {
 }
 
 export interface QueuePurge {
-  /** Default: `completed` and `dead`, or with `ids` every state. Active jobs are never removed. */
+  /** Default: `completed` and `dead`, or with `ids` every state. `completed` includes `cancelled`. Active jobs are never removed. */
   readonly states?: readonly Exclude<QueueJobState, 'active'>[] | undefined
   /** Only these jobs, at most 1,000. */
   readonly ids?: readonly string[] | undefined
@@ -145,6 +157,8 @@ export interface Queues {
   job(name: string, id: string, o?: Call): Promise<QueueJob | undefined>
   /** Gives dead jobs their attempts again, by default all of them. Resolves with their number. */
   retry(name: string, o?: Call & { readonly ids?: readonly string[] | undefined }): Promise<number>
+  /** Ends up to 1,000 unfinished jobs for good, and aborts those that run. Resolves with their number. */
+  cancel(name: string, ids: readonly string[], o?: Call): Promise<number>
   /** Removes jobs, and resolves with their number. */
   purge(name: string, o?: Call & QueuePurge): Promise<number>
   /** Starts no further job on any worker. Active jobs go on. */
@@ -155,15 +169,29 @@ export interface Queues {
   configure(name: string, settings: QueueSettings, o?: Call): Promise<void>
 }
 
-/** @internal */
-export type TakenJob = readonly [id: string, data: Uint8Array, attempt: number, group: string, timeoutMs: number]
+/** A cluster below level 6 leaves out `failuresLeft`, and takes no stacks. 0 means that the hold is already revoked. @internal */
+export type TakenJob = readonly [
+  id: string,
+  data: Uint8Array,
+  attempt: number,
+  group: string,
+  timeoutMs: number,
+  failuresLeft?: number,
+]
+
+/** An attempt that its worker must abort. @internal */
+export type Revocation = readonly [id: string, turn: string, why: 'cancelled' | 'replaced']
+
+/** Whether a job can start. A worker of 0.5.0 reads the object as true, which costs it one exchange. @internal */
+export type WorkerNotice = boolean | { readonly isReady: boolean; readonly revoked: readonly Revocation[] }
 
 /** `gone`: the job is not kept. A completed job with `error` has lost its result. @internal */
 export interface JobEnding {
   readonly id: string
-  readonly state: 'completed' | 'dead' | 'gone'
+  readonly state: 'completed' | 'dead' | 'cancelled' | 'gone'
   readonly result?: Uint8Array
   readonly error?: string
+  readonly stack?: string
 }
 
 /** The leader sends an item on each stream of a queue at least this often, so a reader notices a stream that hangs. @internal */
@@ -205,6 +233,7 @@ const end = v.strictObject({
   outcome: v.picklist(endOutcomes),
   result: v.optional(v.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= resultBytesMax)),
   error: v.optional(v.pipe(key, v.maxLength(errorCharsMax))),
+  stack: v.optional(v.pipe(key, v.maxLength(stackCharsMax))),
   keys: v.optional(keyChangesSchema),
 })
 
@@ -220,6 +249,8 @@ export const queueVerbs = {
         v.strictObject({
           requestId: token,
           jobs: atMost(v.custom<NewJob>(isNewJob, 'expected a job'), jobsPerCommand),
+          /** The positions of the jobs that replace their namesakes. */
+          replace: v.optional(atMost(count, jobsPerCommand)),
           keys: v.optional(keyChangesSchema),
         }),
         jobsPerCommand,
@@ -247,10 +278,20 @@ export const queueVerbs = {
     lane: 'claims',
     isBrief: true,
   }),
-  /** True wakes the worker, because a job can start. False is a mark. Ends with the leader's term. */
+  /** Reports completions after the worker's lease was lost. */
+  'queues.succeed': verb({
+    params: v.strictObject({ queue: name, ends: atMost(end, jobsPerCommand) }),
+    result: returns<null>(),
+    effect: 'write',
+    ...ofApps,
+    level: jobControlLevel,
+    lane: 'claims',
+    isBrief: true,
+  }),
+  /** Wakes the worker, and names its revoked attempts. False is a mark. Ends with the leader's term. */
   'queues.follow': verb({
     params: v.strictObject({ queue: name, lease: token, worker: token, concurrency: within('concurrency') }),
-    result: returns<boolean>(),
+    result: returns<WorkerNotice>(),
     effect: 'stream',
     servedBy: 'leader',
     ...ofApps,
@@ -312,6 +353,15 @@ export const queueVerbs = {
     audit: { choose: ({ ids }) => (ids === undefined ? 'changes' : 'refusals') },
     isQueued: true,
   }),
+  'queues.cancel': verb({
+    params: v.strictObject({ queue: name, ids: atMost(name, jobsPerCommand) }),
+    result: returns<number>(),
+    effect: 'write',
+    ...ofApps,
+    level: jobControlLevel,
+    audit: 'refusals',
+    isQueued: true,
+  }),
   'queues.purge': verb({
     params: v.strictObject({
       queue: name,
@@ -333,6 +383,8 @@ export const queueVerbs = {
         keepCompleted: setting('keepCompleted'),
         keepDead: setting('keepDead'),
         keepMs: setting('keepMs'),
+        rateMax: setting('rateMax'),
+        rateWindowMs: setting('rateWindowMs'),
       }),
     }),
     result: returns<null>(),

@@ -99,7 +99,8 @@ export class DutyRunner {
     const result = overdue === undefined ? outcome : { error: overdue }
     const end = { ticket: claim.ticket, fence }
     // A scheduled run that returned is complete, even if it was aborted or has lost its claim.
-    const reportLate = (): Promise<void> => reportLateSuccess(this.world, { ...end, name: this.offer.wanted.name }, withdrawn)
+    const reportLate = (): Promise<void> =>
+      reportLateSuccess(this.world, 'runs.succeed', { ...end, name: this.offer.wanted.name }, withdrawn)
     if (isScheduled && result === 'stuck') this.#work = ended.then((late) => (late === 'returned' ? reportLate() : undefined))
     if (isScheduled && result === 'returned') {
       const isRecorded = claim.lease.isLive() && (await claim.lease.call('runs.end', end).catch(() => undefined)) !== undefined

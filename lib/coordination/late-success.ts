@@ -1,4 +1,4 @@
-/** Reports a scheduled run that returned after its claim had ended. The report needs no lease. */
+/** Reports a scheduled run or a job that returned after its lease had ended. The report needs no lease. */
 
 import { backoffMs } from '../base/backoff.js'
 import { makeId } from '../base/ids.js'
@@ -10,18 +10,19 @@ import type { HolderWorld } from './world.js'
 const deadlineMs = 5_000
 
 /** Repeats the report through an outage, until `withdrawn` aborts. Never rejects. */
-export async function reportLateSuccess(
+export async function reportLateSuccess<V extends 'runs.succeed' | 'queues.succeed'>(
   { caller, clock, random }: HolderWorld,
-  run: Params<'runs.succeed'>,
+  verb: V,
+  report: Params<V>,
   withdrawn: AbortSignal,
 ): Promise<void> {
   const head = { requestId: makeId(random), deadlineMs }
   await retry(
-    () => caller.call('runs.succeed', run, head),
+    () => caller.call(verb, report as never, head),
     async (error, retries) => {
       if (retryClassOf(error) === undefined) throw error
       await pause(clock, backoffMs(retries, { firstMs: 50, maxMs: 1_000 }, random), withdrawn)
       withdrawn.throwIfAborted()
     },
-  ).catch(() => undefined) // below level 5 the run stays lost
+  ).catch(() => undefined) // below the verb's level, the work stays lost
 }

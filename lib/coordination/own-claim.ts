@@ -101,7 +101,7 @@ export class OwnClaim implements ClaimListener {
 }
 
 /** Makes the signal check the lease whenever it is read. Code that blocked the event loop then sees the abort at once. */
-export function guarded(signal: AbortSignal, lease: HeldLease): AbortSignal {
+export function guarded(signal: AbortSignal, lease: Pick<HeldLease, 'isLive'>): AbortSignal {
   const isAborted = (): boolean => {
     lease.isLive()
     return Reflect.get(AbortSignal.prototype, 'aborted', signal)

@@ -1,7 +1,10 @@
 /** The records of job queues, and their limits. See docs/concepts/internals/queues.md. */
 import type { InNamespace } from './namespace.js'
 
-export const jobStates = ['waiting', 'delayed', 'blocked', 'active', 'completed', 'dead'] as const
+/** The level of cancelling, replacing, rates, stacks and late successes. */
+export const jobControlLevel = 6
+
+export const jobStates = ['waiting', 'delayed', 'blocked', 'active', 'completed', 'dead', 'cancelled'] as const
 /** A `blocked` job stands behind another job of its group. A `dead` job has failed for good. */
 export type QueueJobState = (typeof jobStates)[number]
 
@@ -19,7 +22,7 @@ export interface QueueTotals {
   readonly dead: number
 }
 
-export const settingNames = ['concurrencyMax', 'keepCompleted', 'keepDead', 'keepMs'] as const
+export const settingNames = ['concurrencyMax', 'keepCompleted', 'keepDead', 'keepMs', 'rateMax', 'rateWindowMs'] as const
 
 /** Exists while the queue has a job or a setting. */
 export interface QueueRecord extends InNamespace, QueueTotals {
@@ -27,6 +30,8 @@ export interface QueueRecord extends InNamespace, QueueTotals {
   readonly nextSeq: number
   readonly isPaused: boolean
   readonly settings: { readonly [Name in (typeof settingNames)[number]]?: number }
+  /** The recent starts of a queue with a rate, oldest first. */
+  readonly starts?: readonly (readonly [atMs: number, count: number])[] | undefined
 }
 
 /** A `timeoutMs` of 0 means no limit. */
@@ -41,6 +46,8 @@ export interface JobError {
   readonly node: string
   readonly reason: (typeof errorReasons)[number]
   readonly message: string
+  /** '' stands for the stack of the next error. */
+  readonly stack?: string
 }
 
 export interface Tries {
@@ -51,6 +58,8 @@ export interface Tries {
   readonly losses: number
   /** Oldest first. */
   readonly errors: readonly JobError[]
+  /** The turn of the attempt that lost its lease, while its success would still count. */
+  readonly lostTurn?: string | undefined
 }
 
 export interface Hold {
@@ -58,6 +67,8 @@ export interface Hold {
   readonly node: string
   /** The id of the exchange that took the job. An end must name it, so an older attempt cannot end a newer one. */
   readonly turn: string
+  /** Set once the hold is revoked: the group that the attempt still occupies, or ''. */
+  readonly group?: string
 }
 
 /** Every field is always present, so that a million records share one shape. */
@@ -78,6 +89,7 @@ export interface JobRecord {
   /** In the leader's time: when the job is or was due, when its attempt began, or when it finished. */
   readonly atMs: number
   readonly tries: Tries
+  /** A job that was cancelled or replaced while it ran keeps a revoked hold, until that attempt has ended. */
   readonly hold: Hold | undefined
   /** Like `data`. '' for undefined. */
   readonly result: string
@@ -103,6 +115,8 @@ export const nameBytesMax = 256
 /** Applying this many jobs holds a manager for a few milliseconds. */
 export const jobsPerCommand = 1_000
 export const errorCharsMax = 500
+export const stackCharsMax = 2_000
+export const defaultRateWindowMs = 1_000
 export const delayMsMax = 365 * 24 * 3_600_000
 
 /** Apply trims by these, so a change needs a new level. */
@@ -122,6 +136,8 @@ export const ranges = {
   keepCompleted: [0, jobsMax],
   keepDead: [0, jobsMax],
   keepMs: [0, delayMsMax],
+  rateMax: [1, 2 ** 30],
+  rateWindowMs: [1, delayMsMax],
 } as const
 
 export function isInRange(name: keyof typeof ranges, value: unknown): value is number {
@@ -155,7 +171,16 @@ export function isNewJob(value: unknown): value is NewJob {
 }
 
 export function isFinished({ state }: Pick<JobRecord, 'state'>): boolean {
-  return state === 'completed' || state === 'dead'
+  return state === 'completed' || state === 'dead' || state === 'cancelled'
+}
+
+/** The state under which a job is counted and listed. A revoked attempt still takes its place among the active jobs. */
+export function listedState({ state, hold }: JobRecord): QueueJobState {
+  return hold === undefined ? state : 'active'
+}
+
+export function isRevoked({ state, hold }: JobRecord): boolean {
+  return hold !== undefined && state !== 'active'
 }
 
 /** The key of a job's row. */

@@ -12,6 +12,8 @@ import type { KeyChanges, Weight } from './input.js'
 /** What is added atomically. */
 export interface Addition extends Weight {
   readonly jobs: readonly NewJob[]
+  /** Whether each job replaces its namesake. */
+  readonly replaces: readonly boolean[]
   readonly keys: KeyChanges | undefined
   readonly head: CallHead
   /** It needs a command of its own, because it has keys or the app's request id. */
@@ -31,6 +33,7 @@ export class Adder {
   readonly #queue: string
   #pending: Pending[] = []
   #isSending = false
+  #knowsReplace = false
 
   constructor(world: HolderWorld, queue: string) {
     this.#world = world
@@ -60,11 +63,19 @@ export class Adder {
   }
 
   async #sendAll(): Promise<void> {
-    const batch = this.#pending.splice(0, fitting(this.#pending)).filter(({ state }) => state === 'unsent')
+    const batch = this.#pending.splice(0, this.#nextLength()).filter(({ state }) => state === 'unsent')
     if (batch.length > 0) await this.#send(batch)
     // The callers that were just answered may add again, and belong into the next call.
     if (this.#pending.length > 0) soon(() => void this.#sendAll())
     else this.#isSending = false
+  }
+
+  /** A manager of 0.5.0 refuses a whole call that has `replace`. So other jobs share such a call only after one has succeeded. */
+  #nextLength(): number {
+    const length = fitting(this.#pending)
+    if (this.#knowsReplace) return length
+    const kinds = this.#pending.slice(0, length).map(({ addition }) => addition.replaces.includes(true))
+    return kinds.includes(!kinds[0]) ? kinds.indexOf(!kinds[0]) : length
   }
 
   async #send(batch: readonly Pending[]): Promise<void> {
@@ -73,12 +84,19 @@ export class Adder {
     const entries = commands.map((parts) => {
       const { head, keys } = (parts[0] as Pending).addition
       const jobs = parts.flatMap(({ addition }) => addition.jobs)
-      return { requestId: parts[0]?.isAlone ? head.requestId : makeId(random), jobs, ...(keys && { keys }) }
+      const replace = positionsToReplace(parts)
+      return {
+        requestId: parts[0]?.isAlone ? head.requestId : makeId(random),
+        jobs,
+        ...(keys && { keys }),
+        ...(replace && { replace }),
+      }
     })
     for (const pending of batch) pending.state = 'sent'
     const deadlineMs = Math.max(1, Math.max(...batch.map(({ endMs }) => endMs)) - clock.now())
     try {
       const answers = await caller.call('queues.add', { queue: this.#queue, entries }, { requestId: makeId(random), deadlineMs })
+      this.#knowsReplace ||= entries.some(({ replace }, at) => replace !== undefined && Array.isArray(answers[at]))
       const again = commands.flatMap((parts, at) => deliver(parts, answers[at] as Result<'queues.add'>[number]))
       if (again.length > 0) this.#pending = [...again, ...this.#pending]
     } catch (error) {
@@ -104,6 +122,11 @@ export class Adder {
     const cause: unknown = signal?.reason
     return new SkeinError('ERR_SKEIN_ABORTED', `queue ${this.#queue}: add: aborted`, { what: 'queues.add' }, { cause })
   }
+}
+
+function positionsToReplace(parts: readonly Pending[]): readonly number[] | undefined {
+  if (!parts.some(({ addition }) => addition.replaces.includes(true))) return undefined
+  return parts.flatMap(({ addition }) => addition.replaces).flatMap((replaces, at) => (replaces ? at : []))
 }
 
 /** Neighbours share a command, unless they must be alone. */

@@ -1,16 +1,18 @@
 /** Runs a handler once, and decides how its attempt has ended. */
+
+import { AsyncResource } from 'node:async_hooks'
 import type { Clock } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { Params } from '../contract/control.js'
-import type { TakenJob } from '../contract/queues.js'
+import type { Revocation, TakenJob } from '../contract/queues.js'
 import { unexpected } from '../coordination/duty-options.js'
 import type { HeldLease } from '../coordination/held-lease.js'
-import { guarded } from '../coordination/own-claim.js'
 import { commitBytesMax, resultBytesMax } from '../model/queue.js'
 import { packData, unpackData } from '../wire/job-data.js'
-import { errorText } from './error-text.js'
+import { errorText, stackText } from './error-text.js'
 import { isFinal } from './final-error.js'
 import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
+import { JobSignal } from './job-signal.js'
 import type { Job } from './types.js'
 
 export type Ending = Omit<Params<'queues.exchange'>['ends'][number], 'id' | 'turn'>
@@ -19,40 +21,117 @@ export interface AttemptWorld {
   readonly queue: string
   readonly clock: Clock
   readonly handler: (job: Job<never>) => unknown
+  /** The async context in which `work` was called. */
+  readonly scope: AsyncResource
   /** @param kind Warnings of one kind are limited in rate. */
-  warn(kind: string, id: string, words: string): void
+  readonly warn: (kind: string, id: string, words: string, stack?: string) => void
 }
 
 /** How long an aborted handler may take to return. Its job and its slot wait for that, so a longer time delays the retry. */
 export const graceMs = 1_000
+/** The same for a handler that has not seen the loss of its lease. It may still succeed, unless its own worker takes the job again. */
+const lateGraceMs = 5_000
+
+/** `over`: the handler has returned. */
+type AbortCause = 'timeout' | 'stop' | 'lease' | 'revoked' | 'over'
+
+/** The jobs of one exchange. */
+export interface Batch {
+  readonly turn: string
+  /** How long their starts have held the event loop. */
+  busyMs: number
+}
 
 export class Attempt {
+  readonly taken: TakenJob
+  readonly batch: Batch
+  /** A context of its own, because `AsyncLocalStorage.enterWith` changes the context in which it is called. */
+  readonly scope: AsyncResource
   readonly #world: AttemptWorld
-  readonly #taken: TakenJob
   readonly #lease: HeldLease
-  readonly #ended: (ending: Ending) => void
+  readonly #ended: (attempt: Attempt, ending: Ending) => void
   /** Made on first use, because a signal costs more than the rest of an attempt. */
-  #controller: AbortController | undefined
-  #aborted: { readonly reason: unknown; readonly outcome: 'timeout' | 'released' } | undefined
+  #signal: JobSignal | undefined
+  #aborted: { readonly reason: unknown; readonly cause: AbortCause } | undefined
   #keys: KeyChanges | undefined
-  #cancelTimer: (() => void) | undefined
-  #isOver = false
+  #thrown: unknown
+  #startMs = 0
+  #timers: (() => void)[] | undefined
+  #phase: 'new' | 'running' | 'over' = 'new'
+  #revokedAs: Revocation[2] | undefined
 
-  /** @param ended Called once. */
-  constructor(world: AttemptWorld, taken: TakenJob, lease: HeldLease, ended: (ending: Ending) => void) {
+  /** @param ended Called once, and again if the handler succeeds after its lease and its grace have ended. */
+  constructor(
+    world: AttemptWorld,
+    taken: TakenJob,
+    batch: Batch,
+    lease: HeldLease,
+    ended: (attempt: Attempt, ending: Ending) => void,
+  ) {
+    this.taken = taken
+    this.batch = batch
+    this.scope = world.scope.runInAsyncScope(newScope)
     this.#world = world
-    this.#taken = taken
     this.#lease = lease
     this.#ended = ended
   }
 
+  /** Why the attempt has failed. */
+  get error(): unknown {
+    return this.#aborted?.cause === 'timeout' ? this.#aborted.reason : this.#thrown
+  }
+
+  start(): void {
+    // An earlier handler may have blocked the event loop beyond the lease.
+    if (!this.#lease.isLive()) this.withdraw()
+    if (this.#phase !== 'new') return
+    this.#phase = 'running'
+    void this.scope.runInAsyncScope(this.#run, this)
+  }
+
+  /** The handler has returned, or waits for the first time. */
+  started(busyMs: number): void {
+    this.batch.busyMs += busyMs
+    this.#startMs -= busyMs
+  }
+
+  /** Hands the job back, unless its handler has started. */
+  withdraw(): void {
+    if (this.#phase === 'new') this.#end({ outcome: 'unstarted' })
+  }
+
+  /** The attempt ends when the handler returns, or after its grace. */
+  abort(reason: unknown, cause: AbortCause): void {
+    this.withdraw()
+    if (this.#phase === 'over') return
+    this.#abortSignal(reason, cause)
+    const waitMs = cause === 'lease' && this.#maySucceed() ? lateGraceMs : graceMs
+    this.#after(waitMs, () => {
+      this.#warnOfHandler(waitMs, this.#maySucceed() ? 'the job may run again beside it' : 'its result and writes are dropped')
+      this.#end(this.#abortedEnding(', and the handler ignored its signal'))
+    })
+  }
+
+  /** A replacement, or the next job of a group, must not overlap with this handler. So these wait beyond the grace. */
+  revoke(why: Revocation[2]): void {
+    this.withdraw()
+    if (this.#phase === 'over' || this.#revokedAs === why) return
+    this.#revokedAs = why
+    const [{ queue }, [id, , , group]] = [this.#world, this.taken]
+    const reason = new SkeinError('ERR_SKEIN_JOB_CANCELLED', `the job was ${why}`, { queue, id })
+    this.#abortSignal(reason, 'revoked')
+    if (why === 'cancelled' && group === '') this.abort(reason, 'revoked')
+    else this.#after(graceMs, () => this.#warnOfHandler(graceMs, `its ${group === '' ? 'replacement' : 'group'} waits for it`))
+  }
+
   /** Never rejects. */
-  async run(): Promise<void> {
-    const [{ clock, handler }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.#taken]
-    const startMs = timeoutMs > 0 ? clock.now() : 0
-    if (timeoutMs > 0) this.#cancelTimer = clock.after(timeoutMs, () => this.#timeOut())
-    const signal = (): AbortSignal => this.#signal()
-    let ending: Ending
+  async #run(): Promise<void> {
+    const [{ handler }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.taken]
+    if (timeoutMs > 0) {
+      this.#startMs = this.#nowMs()
+      this.#timeOutAfter(timeoutMs)
+    }
+    const signal = (): AbortSignal => this.#ownSignal()
     try {
       const job: Job<never> = {
         id,
@@ -66,47 +145,63 @@ export class Attempt {
       }
       const value = await handler(job)
       // A handler that blocks the event loop returns before the timer can fire.
-      if (timeoutMs > 0 && clock.now() - startMs > timeoutMs) this.#timeOut()
-      ending = this.#completion(value)
+      const isOverdue = timeoutMs > 0 && this.#leftMs() < 0
+      if (isOverdue) this.#timeOut()
+      this.#end(!isOverdue && this.#maySucceed() ? this.#completion(value) : this.#abortedEnding())
     } catch (error) {
-      ending = { outcome: isFinal(error) ? 'final' : 'failed', error: errorText(error) }
+      this.#end(this.#aborted === undefined ? this.#failure(error) : this.#abortedEnding())
     }
-    this.#end(ending)
   }
 
-  /** The attempt ends when the handler returns, or after `graceMs`. */
-  abort(reason: unknown, outcome: 'timeout' | 'released' = 'released'): void {
-    if (this.#isOver || this.#aborted !== undefined) return
-    this.#aborted = { reason, outcome }
-    this.#cancelTimer?.()
-    this.#cancelTimer = this.#world.clock.after(graceMs, () => {
-      const words = `the handler ignores its signal: it still runs ${graceMs} ms after the abort (${messageOf(reason)}); its result and writes are dropped`
-      this.#world.warn('ignored', this.#taken[0], words)
-      this.#end({ outcome }, ', and the handler ignored its signal')
-    })
-    this.#controller?.abort(reason)
+  #maySucceed(): boolean {
+    return this.#aborted === undefined || (this.#aborted.cause === 'lease' && !this.#signal?.isSeen)
+  }
+
+  #after(delayMs: number, act: () => void): void {
+    this.#timers ??= []
+    this.#timers.push(this.#world.clock.after(delayMs, act))
+  }
+
+  /** This clock stands still while other jobs of the batch start. With later batches too, a busy worker would never end a hung job. */
+  #nowMs(): number {
+    return this.#world.clock.now() - this.batch.busyMs
+  }
+
+  #leftMs(): number {
+    return this.#startMs + this.taken[4] - this.#nowMs()
+  }
+
+  #timeOutAfter(delayMs: number): void {
+    this.#after(delayMs, () => (this.#leftMs() >= 1 ? this.#timeOutAfter(this.#leftMs()) : this.#timeOut()))
   }
 
   #timeOut(): void {
-    const timeoutMs = this.#taken[4]
+    const timeoutMs = this.taken[4]
     const words = `the attempt took longer than its timeoutMs of ${timeoutMs}`
     this.abort(new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'job', timeoutMs }), 'timeout')
   }
 
-  #signal(): AbortSignal {
-    if (this.#controller === undefined) {
-      this.#controller = new AbortController()
-      // After a pause, a handler's timer can fire before that of the lease, while another worker already has the job.
-      guarded(this.#controller.signal, this.#lease)
-    }
-    if (this.#aborted !== undefined) this.#controller.abort(this.#aborted.reason)
-    return this.#controller.signal
+  #ownSignal(): AbortSignal {
+    this.#signal ??= new JobSignal(this.#lease)
+    if (this.#aborted !== undefined) this.#signal.abort(this.#aborted.reason)
+    return this.#signal.signal
+  }
+
+  #abortSignal(reason: unknown, cause: AbortCause): void {
+    if (this.#aborted !== undefined) return
+    this.#aborted = { reason, cause }
+    this.scope.runInAsyncScope(() => this.#signal?.abort(reason))
+  }
+
+  #warnOfHandler(afterMs: number, consequence: string): void {
+    const words = `the handler ignores its signal: it still runs ${afterMs} ms after the abort (${messageOf(this.#aborted?.reason)})`
+    this.#world.warn('ignored', this.taken[0], `${words}; ${consequence}`)
   }
 
   #stage(changes: Parameters<typeof keyChangesOf>[1]): void {
     const label = `queue ${this.#world.queue}: commit`
-    if (this.#isOver && (this.#aborted === undefined || this.#aborted.reason === attemptOver)) {
-      const words = `${label}: the handler of job ${this.#taken[0]} has already returned; await the work that calls commit`
+    if (this.#phase === 'over' && (this.#aborted === undefined || this.#aborted.cause === 'over')) {
+      const words = `${label}: the handler of job ${this.taken[0]} has already returned; await the work that calls commit`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'attempt is over' })
     }
     // A write also has the shape of a check, so `commit(writes)` would fail later as a conflict.
@@ -121,29 +216,37 @@ export class Attempt {
   /** A value that cannot be stored does not fail the attempt. A retry would repeat work that has succeeded. */
   #completion(value: unknown): Ending {
     const ending: Ending = this.#keys === undefined ? { outcome: 'completed' } : { outcome: 'completed', keys: this.#keys }
-    if (value === undefined || this.#aborted !== undefined) return ending
+    if (value === undefined) return ending
     const result = packData(value, 'result', resultBytesMax)
-    return result instanceof Uint8Array ? { ...ending, result } : { ...ending, error: errorText(result.words) }
+    if (result instanceof Uint8Array) return { ...ending, result }
+    const error = errorText(result.words)
+    this.#world.warn('completed', this.taken[0], `completed without its ${error}`)
+    return { ...ending, error }
   }
 
-  #end(own: Ending, remark = ''): void {
-    if (this.#isOver) return
-    this.#isOver = true
-    this.#cancelTimer?.()
-    const aborted = this.#aborted
-    const ending =
-      aborted === undefined ? own : { outcome: aborted.outcome, error: errorText(messageOf(aborted.reason) + remark) }
-    if (ending.error !== undefined && ending.outcome !== 'released') {
-      const what = ending.outcome === 'completed' ? 'completed without its' : `attempt ${this.#taken[2]} failed:`
-      this.#world.warn(ending.outcome, this.#taken[0], `${what} ${ending.error}`)
-    }
-    // The job may go to another worker, and work that the handler left behind must not overlap with that.
-    if (aborted === undefined && (ending.outcome !== 'completed' || ending.keys !== undefined)) {
-      this.#aborted = { reason: attemptOver, outcome: 'released' }
-      this.#controller?.abort(attemptOver)
-    }
-    this.#ended(ending)
+  #failure(thrown: unknown): Ending {
+    this.#thrown = thrown
+    const stack = this.taken[5] === undefined ? '' : stackText(thrown)
+    return { outcome: isFinal(thrown) ? 'final' : 'failed', error: errorText(thrown), ...(stack && { stack }) }
   }
+
+  #abortedEnding(remark = ''): Ending {
+    if (this.#aborted?.cause !== 'timeout') return { outcome: 'released' }
+    return { outcome: 'timeout', error: errorText(messageOf(this.#aborted.reason) + remark) }
+  }
+
+  #end(ending: Ending): void {
+    if (this.#phase === 'over' && ending.outcome !== 'completed') return
+    this.#phase = 'over'
+    if (this.#timers !== undefined) for (const cancel of this.#timers) cancel()
+    // The job may go to another worker, and work that the handler left behind must not overlap with that.
+    if (ending.outcome !== 'completed' || ending.keys !== undefined) this.#abortSignal(attemptOver, 'over')
+    this.#ended(this, ending)
+  }
+}
+
+export function newScope(): AsyncResource {
+  return new AsyncResource('skein.job')
 }
 
 const attemptOver = new SkeinError('ERR_SKEIN_ABORTED', 'the handler has returned, so its attempt is over', { what: 'job' })

@@ -1,10 +1,11 @@
 /** Turns what a handler threw into the text that is kept with its job. Pure. */
 import { inspect } from 'node:util'
 import { isError } from '../base/errors.js'
-import { errorCharsMax } from '../model/queue.js'
+import { errorCharsMax, stackCharsMax } from '../model/queue.js'
 
 /** Ends a chain of causes that is circular. */
 const causesMax = 4
+const causedBy = '\ncaused by '
 
 /** Includes the causes: a failed `fetch` says only "fetch failed", and a refused connection may have no message at all. */
 export function errorText(thrown: unknown): string {
@@ -18,6 +19,26 @@ export function errorText(thrown: unknown): string {
   } catch {
     return 'the handler threw a value that has no text'
   }
+}
+
+/** Includes the causes. Neither a long message nor a long stack crowds out the first frames of any error. '' without a stack. */
+export function stackText(thrown: unknown): string {
+  try {
+    const stacks = new Set<string>()
+    for (let [error, depth] = [thrown, 0]; isError(error) && depth <= causesMax; error = causeOf(error), depth++)
+      if (typeof error.stack === 'string') stacks.add(error.stack)
+    const share = Math.floor(stackCharsMax / stacks.size) - causedBy.length
+    return Array.from(stacks, (stack) => shortened(stack, share))
+      .join(causedBy)
+      .toWellFormed()
+  } catch {
+    return '' // a getter of the error threw
+  }
+}
+
+function shortened(stack: string, charsMax: number): string {
+  const framesAt = Math.max(0, stack.indexOf('\n    at '))
+  return (stack.slice(0, Math.min(framesAt, charsMax / 4)) + stack.slice(framesAt)).slice(0, charsMax)
 }
 
 function ownText(value: unknown): string {

@@ -9,6 +9,7 @@ export { createQueue } from './queue.js'
 export type {
   AddedJob,
   AddOptions,
+  FailedJob,
   Job,
   JobDefaults,
   JobKeys,

@@ -13,7 +13,7 @@ import type { JobDefaults, JobKeys, JobOptions, JobWrite } from './types.js'
 export type KeyChanges = NonNullable<Params<'queues.add'>['entries'][number]['keys']>
 
 export const defaultOptions = ['priority', 'attemptsMax', 'backoffMs', 'backoffMaxMs', 'timeoutMs']
-export const jobOptions = ['id', 'delayMs', 'group', ...defaultOptions]
+export const jobOptions = ['id', 'replace', 'delayMs', 'group', ...defaultOptions]
 
 export function numberOf(label: string, option: keyof typeof ranges, value: unknown, byDefault: number): number {
   if (value === undefined) return byDefault
@@ -44,6 +44,12 @@ export function newJobOf(label: string, data: unknown, o: JobOptions, defaults: 
       numberOf(label, 'timeoutMs', o.timeoutMs ?? defaults.timeoutMs, 0),
     ],
   ]
+}
+
+export function isReplacing(label: string, { id, replace = false }: JobOptions): boolean {
+  if (typeof replace !== 'boolean') throw unexpected(label, 'replace', 'expected true or false', replace)
+  if (replace && id === undefined) throw unexpected(label, 'id', 'expected the id of the job to replace', id)
+  return replace
 }
 
 function dataOf(label: string, data: unknown): Uint8Array {

@@ -14,6 +14,7 @@ import { fitting } from './batch.js'
 import {
   bytesOfJob,
   defaultOptions,
+  isReplacing,
   jobOptions,
   type KeyChanges,
   keyChangesOf,
@@ -62,14 +63,21 @@ export function createQueue<Data = unknown, Result = unknown>(
     const timeoutMs = numberOf(`${label}: result`, 'timeoutMs', o?.timeoutMs, 0)
     return (await results.of(nameOf(`${label}: result`, 'id', id), o?.signal, timeoutMs)) as Result
   }
-  const send = async (jobs: readonly NewJob[], keys: KeyChanges | undefined, head: CallHead, o: QueueCall | undefined) => {
+  /** @param replaces One for each job. */
+  const send = async (
+    jobs: readonly NewJob[],
+    replaces: readonly boolean[],
+    keys: KeyChanges | undefined,
+    head: CallHead,
+    o: QueueCall | undefined,
+  ) => {
     const weight = weightOfKeys(keys)
     const bytes = jobs.reduce((sum, job) => sum + bytesOfJob(job), weight.bytes)
     const remedy = 'add less together with checks and writes'
     if (jobs.length > jobsPerCommand) throw tooLarge(label, 'jobs', jobs.length, jobsPerCommand, remedy)
     if (bytes > transactionBytesMax) throw tooLarge(label, 'bytes', bytes, transactionBytesMax, remedy)
     const isAlone = keys !== undefined || o?.requestId !== undefined
-    const news = await adder.add({ jobs, keys, head, isAlone, items: jobs.length + weight.items, bytes })
+    const news = await adder.add({ jobs, replaces, keys, head, isAlone, items: jobs.length + weight.items, bytes })
     return jobs.map(([id], at): AddedJob<Result> => ({ id, isNew: news[at] === true, result: (o) => result(id, o) }))
   }
 
@@ -78,7 +86,7 @@ export function createQueue<Data = unknown, Result = unknown>(
     async add(data, o) {
       const head = headFor(addLabel, o, addOptions)
       const job = newJobOf(addLabel, data, o ?? {}, defaults, head.requestId)
-      const [added] = await send([job], keysOf(addLabel, o), head, o)
+      const [added] = await send([job], [isReplacing(addLabel, o ?? {})], keysOf(addLabel, o), head, o)
       return added as AddedJob<Result>
     },
     async addMany(items, o) {
@@ -86,6 +94,7 @@ export function createQueue<Data = unknown, Result = unknown>(
       if (!Array.isArray(items as unknown)) throw unexpected(manyLabel, 'jobs', 'expected an array of { data }', items)
       if (items.length > jobsMax) throw tooLarge(manyLabel, 'jobs', items.length, jobsMax, 'a cluster holds no more')
       const jobs: NewJob[] = []
+      const replaces: boolean[] = []
       for (const [at, item] of items.entries()) {
         // Encoding a long list at once would keep this process from renewing its leases.
         if (at > 0 && at % (10 * jobsPerCommand) === 0) await setImmediate()
@@ -93,15 +102,17 @@ export function createQueue<Data = unknown, Result = unknown>(
         if (typeof item !== 'object' || item === null || !('data' in item))
           throw unexpected(own, 'data', 'expected { data }', item)
         refuseUnknown(own, item, itemOptions)
+        replaces.push(isReplacing(own, item))
         jobs.push(newJobOf(own, item.data, item, defaults, `${head.requestId}.${at}`))
       }
       const weights = jobs.map((job) => ({ items: 1, bytes: bytesOfJob(job) }))
-      if (keys !== undefined || fitting(weights) === jobs.length) return jobs.length === 0 ? [] : await send(jobs, keys, head, o)
+      if (keys !== undefined || fitting(weights) === jobs.length)
+        return jobs.length === 0 ? [] : await send(jobs, replaces, keys, head, o)
       // The ids of the jobs make a repetition safe, so the parts need no request ids.
       const added: AddedJob<Result>[] = []
       while (added.length < jobs.length) {
         const part = jobs.slice(added.length, added.length + fitting(weights, added.length))
-        added.push(...(await send(part, undefined, head, undefined)))
+        added.push(...(await send(part, replaces.slice(added.length, added.length + part.length), undefined, head, undefined)))
       }
       return added
     },
@@ -110,6 +121,7 @@ export function createQueue<Data = unknown, Result = unknown>(
     status: (o) => queues.get(name, o),
     get: (id, o) => queues.job(name, id, o) as Promise<QueueJob<Data, Result> | undefined>,
     list: (o) => queues.jobs(name, o),
+    cancel: async (id, o) => (await queues.cancel(name, [nameOf(`${label}: cancel`, 'id', id)], o)) > 0,
     remove: async (id, o) => (await queues.purge(name, { deadlineMs: 10_000, ...o, ids: [id] })) > 0,
     retry: (o) => queues.retry(name, o),
     purge: (o) => queues.purge(name, o),
@@ -130,14 +142,22 @@ function keysOf(label: string, o: JobKeys | undefined): KeyChanges | undefined {
   return o?.checks === undefined && o?.writes === undefined ? undefined : keyChangesOf(label, o)
 }
 
-function startWorker(holder: Holder, queue: string, handler: WorkerTerms['handler'], o: WorkOptions | undefined): QueueWorker {
+function startWorker(
+  holder: Holder,
+  queue: string,
+  handler: WorkerTerms['handler'],
+  o: WorkOptions<never> | undefined,
+): QueueWorker {
   const label = `queue ${queue}: work`
   if (typeof handler !== 'function') throw unexpected(label, 'handler', 'expected a function', handler)
   if (typeof o === 'number') throw unexpected(label, 'options', 'expected an object, such as { concurrency }', o)
-  refuseUnknown(label, o, ['concurrency', 'leaseMs', 'stopMs'])
+  refuseUnknown(label, o, ['concurrency', 'leaseMs', 'stopMs', 'onFailed'])
+  const onFailed = o?.onFailed
+  if (onFailed !== undefined && typeof onFailed !== 'function')
+    throw unexpected(label, 'onFailed', 'expected a function', onFailed)
   const [concurrency, stopMs] = [numberOf(label, 'concurrency', o?.concurrency, 1), numberOf(label, 'stopMs', o?.stopMs, 30_000)]
   const lease = termsOf(label, o?.leaseMs === undefined ? {} : { leaseMs: o.leaseMs })
-  const worker = new Worker(holder, { queue, handler, concurrency, lease, stopMs })
+  const worker = new Worker(holder, { queue, handler, onFailed, concurrency, lease, stopMs })
   worker.start()
   const stop: QueueWorker['stop'] = async (o) => {
     refuseUnknown(`queue ${queue}: stop`, o, ['timeoutMs'])

@@ -112,10 +112,14 @@ export class Results {
   }
 }
 
-function resultOf(queue: string, { id, state, result, error }: JobEnding): unknown {
+function resultOf(queue: string, { id, state, result, error, stack }: JobEnding): unknown {
   if (state === 'completed' && error === undefined) return unpackData(result)
   const label = `queue ${queue}: job ${id}`
-  if (state === 'dead') throw new SkeinError('ERR_SKEIN_JOB_FAILED', `${label} has failed for good: ${error}`, { queue, id })
+  if (state === 'cancelled') throw new SkeinError('ERR_SKEIN_JOB_CANCELLED', `${label} was cancelled`, { queue, id })
+  if (state === 'dead') {
+    const options = stack === undefined ? undefined : { cause: Object.assign(new Error(error), { stack }) }
+    throw new SkeinError('ERR_SKEIN_JOB_FAILED', `${label} has failed for good: ${error}`, { queue, id }, options)
+  }
   if (state === 'completed')
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${label} was completed, but without its ${error}`, { what: 'result' })
   const words = `${label} was never added, was removed, or is no longer kept; see keepCompleted and keepMs`

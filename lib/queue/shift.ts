@@ -3,43 +3,73 @@ import { whenAborted } from '../base/abort.js'
 import { deferred } from '../base/deferred.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
+import { settlesWithin } from '../base/pause.js'
 import type { Params } from '../contract/control.js'
-import type { TakenJob } from '../contract/queues.js'
+import type { Revocation, TakenJob, WorkerNotice } from '../contract/queues.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import type { HolderWorld } from '../coordination/world.js'
 import { jobsPerCommand } from '../model/queue.js'
-import { Attempt, type AttemptWorld, type Ending } from './attempt.js'
-import { fitting, soon } from './batch.js'
+import { Attempt, type AttemptWorld, type Batch, type Ending } from './attempt.js'
+import { fitting } from './batch.js'
+import type { Failures } from './failures.js'
 import { type Weight, weightOfKeys } from './input.js'
+import { type Starter, starterOf } from './starter.js'
+
+export type End = Params<'queues.exchange'>['ends'][number]
+
+export interface ShiftWorld extends AttemptWorld, Pick<HolderWorld, 'random' | 'caller'> {
+  readonly failures: Failures
+  /** Takes the completions that the lease can no longer report. */
+  succeededLate(ends: readonly End[]): void
+}
 
 interface Report extends Weight {
-  readonly end: Params<'queues.exchange'>['ends'][number]
+  readonly attempt: Attempt
+  readonly end: End
 }
+
+/** Without a leader, the next handler starts after this time. */
+const roundTripMs = 1_000
 
 export class Shift {
   readonly id: string
-  readonly #world: AttemptWorld & Pick<HolderWorld, 'random'>
+  readonly #world: ShiftWorld
+  readonly #starter: Starter
   readonly #lease: HeldLease
   readonly #concurrency: number
   readonly #running = new Set<Attempt>()
   readonly #reports: Report[] = []
   readonly #done = deferred()
   readonly #unlisten: () => void
+  /** By job. A revocation can overtake the answer that brings its job. */
+  #revoked: ReadonlyMap<string, Revocation> | undefined
   #turns = 0
   #isWoken = false
   #isExchanging = false
   #isClosing = false
 
-  constructor(world: AttemptWorld & Pick<HolderWorld, 'random'>, lease: HeldLease, concurrency: number) {
+  constructor(world: ShiftWorld, lease: HeldLease, concurrency: number) {
     this.id = makeId(world.random)
     this.#world = world
     this.#lease = lease
+    this.#starter = starterOf(world.clock)
     this.#concurrency = concurrency
-    this.#unlisten = lease.signal.aborted ? () => undefined : whenAborted(lease.signal, () => this.abort(lease.signal.reason))
+    this.#unlisten = lease.signal.aborted
+      ? () => undefined
+      : whenAborted(lease.signal, () => this.abort(lease.signal.reason, 'lease'))
   }
 
-  /** The leader has a job for this worker. */
-  wake(): void {
+  /** Resolves after `close`, as that does. */
+  get done(): Promise<void> {
+    return this.#done.promise
+  }
+
+  receive(notice: WorkerNotice): void {
+    if (typeof notice === 'object') {
+      this.#revoked = new Map(notice.revoked.map((each) => [each[0], each]))
+      for (const attempt of this.#running) this.#checkRevoked(attempt)
+    }
+    if (!(typeof notice === 'object' ? notice.isReady : notice)) return
     this.#isWoken = true
     this.#exchangeSoon()
   }
@@ -47,23 +77,25 @@ export class Shift {
   /** Takes no more jobs. Resolves when every attempt has ended, and is reported or has lost its lease. */
   close(): Promise<void> {
     this.#isClosing = true
+    for (const attempt of this.#running) attempt.withdraw()
     this.#exchangeSoon()
     return this.#done.promise
   }
 
-  abort(reason: unknown): void {
-    for (const attempt of this.#running) attempt.abort(reason)
+  abort(reason: unknown, cause: 'stop' | 'lease'): void {
+    for (const attempt of this.#running) attempt.abort(reason, cause)
   }
 
   #exchangeSoon(): void {
     if (this.#isExchanging) return
     this.#isExchanging = true
-    soon(() => void this.#exchange())
+    this.#starter.atBreak(() => void this.#exchange())
   }
 
   async #exchange(): Promise<void> {
-    if (!this.#lease.isLive()) this.#reports.length = 0
-    const ends = this.#reports.splice(0, fitting(this.#reports)).map(({ end }) => end)
+    if (!this.#lease.isLive()) while (this.#reports.length > 0) this.#reportLate(this.#nextReports())
+    const reports = this.#nextReports()
+    const ends = reports.map(({ end }) => end)
     const free = this.#isClosing || this.#lease.signal.aborted ? 0 : this.#concurrency - this.#running.size - this.#reports.length
     if (ends.length === 0 && !(this.#isWoken && free > 0)) {
       this.#isExchanging = false
@@ -78,32 +110,52 @@ export class Shift {
       const jobs = await this.#lease.call('queues.exchange', { queue, lease: this.#lease.id, worker: this.id, turn, ends, take })
       // The leader wakes only a worker whose last exchange left a slot empty.
       this.#isWoken ||= jobs.length === take && take < free
-      for (const job of jobs) this.#start(job, turn)
+      for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end, 'recorded')
+      const batch = { turn, busyMs: 0 }
+      for (const job of jobs) this.#start(job, batch)
     } catch (error) {
+      this.#reportLate(reports)
       // Renewals would keep the unreported jobs for ever.
       const words = `the lease is lost: the report of queue ${queue} was refused: ${messageOf(error)}`
       void this.#lease.close(new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: 0 }, { cause: error }))
     }
-    soon(() => void this.#exchange())
+    this.#starter.atBreak(() => void this.#exchange())
   }
 
-  #start(job: TakenJob, turn: string): void {
-    const report = (ending: Ending): void => {
-      const [id, { items, bytes }] = [job[0], weightOfKeys(ending.keys)]
-      const own = 3 * (id.length + (ending.error?.length ?? 0)) + (ending.result?.length ?? 0)
-      this.#reports.push({ end: { id, turn, ...ending }, items: items + 1, bytes: bytes + own })
-    }
-    // An earlier handler of this exchange may have blocked the event loop beyond the lease.
-    if (this.#isClosing || !this.#lease.isLive()) {
-      report({ outcome: 'unstarted' })
-      return
-    }
-    const attempt = new Attempt(this.#world, job, this.#lease, (ending) => {
-      this.#running.delete(attempt)
-      report(ending)
-      this.#exchangeSoon()
-    })
+  #nextReports(): readonly Report[] {
+    return this.#reports.splice(0, fitting(this.#reports))
+  }
+
+  #reportLate(reports: readonly Report[]): void {
+    const successes = reports.map(({ end }) => end).filter(({ outcome }) => outcome === 'completed')
+    if (successes.length > 0) this.#world.succeededLate(successes)
+    for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end, 'unsure')
+  }
+
+  #start(job: TakenJob, batch: Batch): void {
+    const attempt = new Attempt(this.#world, job, batch, this.#lease, this.#ended)
     this.#running.add(attempt)
-    void attempt.run()
+    this.#checkRevoked(attempt)
+    if (this.#isClosing || job[5] === 0) attempt.withdraw()
+    else this.#starter.add({ attempt, roundTrip: this.#roundTrip })
+  }
+
+  #checkRevoked(attempt: Attempt): void {
+    const revocation = this.#revoked?.get(attempt.taken[0])
+    if (revocation?.[1] === attempt.batch.turn) attempt.revoke(revocation[2])
+  }
+
+  readonly #ended = (attempt: Attempt, ending: Ending): void => {
+    const [id, { items, bytes }] = [attempt.taken[0], weightOfKeys(ending.keys)]
+    const own = 3 * (id.length + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0)) + (ending.result?.length ?? 0)
+    this.#running.delete(attempt)
+    this.#reports.push({ attempt, end: { id, turn: attempt.batch.turn, ...ending }, items: items + 1, bytes: bytes + own })
+    this.#exchangeSoon()
+  }
+
+  readonly #roundTrip = (): Promise<unknown> => {
+    const { caller, clock, random, queue } = this.#world
+    const ask = async () => await caller.call('queues.get', { queue }, { requestId: makeId(random), deadlineMs: roundTripMs })
+    return settlesWithin(ask(), clock, roundTripMs)
   }
 }

@@ -30,6 +30,8 @@ export interface JobDefaults {
 export interface JobOptions extends JobDefaults {
   /** While a job with this id is kept, adding another changes nothing. Default: a new id. */
   readonly id?: string | undefined
+  /** This job takes the place of the job with its `id`, in any state. A running handler is aborted, and ends first. */
+  readonly replace?: boolean | undefined
   /** The job starts no earlier than this many milliseconds from now. At most a year. */
   readonly delayMs?: number | undefined
   /** The jobs of one group run one at a time, in the order in which they were added. */
@@ -62,7 +64,7 @@ export interface ResultOptions {
 export interface AddedJob<Result = unknown> {
   /** The given id, or the one that was made. */
   readonly id: string
-  /** False if a job with this id was already kept. */
+  /** False if a job with this id was already kept, and stays. */
   readonly isNew: boolean
   /** As `Queue.result`. */
   result(o?: ResultOptions): Promise<Result>
@@ -78,7 +80,7 @@ export interface Job<Data = unknown> {
   readonly attempt: number
   /** Undefined if the job has none. */
   readonly group: string | undefined
-  /** Aborts before the job can be given to another worker. The handler's result and writes are dropped from then on. */
+  /** Aborts when the job is cancelled or replaced, and before it can go to another worker. A handler that sees this completes nothing. */
   readonly signal: AbortSignal
   /**
    * Stages changes of `kv`. They commit together with the job's completion, once the handler has returned. If a check fails
@@ -87,13 +89,21 @@ export interface Job<Data = unknown> {
   readonly commit: (checks: readonly KeyCheck[], writes: readonly JobWrite[]) => void
 }
 
-export interface WorkOptions {
+/** An attempt that has failed, as `onFailed` sees it. */
+export interface FailedJob<Data = unknown> extends Pick<Job<Data>, 'id' | 'data' | 'attempt' | 'group'> {
+  /** True if no retry follows. */
+  readonly isDead: boolean
+}
+
+export interface WorkOptions<Data = unknown> {
   /** The most jobs that this worker runs at once. Default 1. */
   readonly concurrency?: number | undefined
   /** A worker that is silent for this long loses its jobs. Raise it for handlers that block the event loop. Default 10,000. */
   readonly leaseMs?: number | undefined
   /** How long a stop lets running jobs finish, also the stop of the peer or client. Default 30,000. */
   readonly stopMs?: number | undefined
+  /** Called after each attempt of this worker that threw, ran out of time, or had its commit refused. A stop awaits it. */
+  readonly onFailed?: ((error: Error, job: FailedJob<Data>) => unknown) | undefined
 }
 
 export interface QueueWorker extends AsyncDisposable {
@@ -121,18 +131,20 @@ export interface Queue<Data = unknown, Result = unknown> {
   addMany(jobs: readonly (JobOptions & { readonly data: Data })[], o?: JobKeys & QueueCall): Promise<AddedJob<Result>[]>
   /**
    * Waits until the job has finished, and resolves with what its handler returned.
-   * @throws ERR_SKEIN_JOB_FAILED if the job is dead, ERR_SKEIN_NOT_FOUND if it is not kept
+   * @throws ERR_SKEIN_JOB_FAILED if the job is dead, ERR_SKEIN_JOB_CANCELLED, ERR_SKEIN_NOT_FOUND if it is not kept
    */
   result(id: string, o?: ResultOptions): Promise<Result>
   /** Runs jobs in this process until the worker, the peer or the client stops. A handler that throws has failed its attempt. */
-  work(handler: (job: Job<Data>) => Result | Promise<Result>, o?: WorkOptions): QueueWorker
+  work(handler: (job: Job<Data>) => Result | Promise<Result>, o?: WorkOptions<Data>): QueueWorker
   /** The counts and the settings. */
   status(o?: Call): Promise<QueueStatus>
   /** Resolves with undefined if the job is not kept. */
   get(id: string, o?: Call): Promise<QueueJob<Data, Result> | undefined>
   /** Lists a page of jobs, without their data. */
   list(o?: Call & QueueJobFilter): Promise<QueueJobPage>
-  /** Cancels a job. Resolves with false if it is active, or not kept. */
+  /** Ends a job for good, and aborts its handler if it runs. Resolves with false if the job has finished, or is not kept. */
+  cancel(id: string, o?: Call): Promise<boolean>
+  /** Deletes a job, which frees its id. Resolves with false if it is active, or not kept. */
   remove(id: string, o?: Call): Promise<boolean>
   /** Gives dead jobs their attempts again, by default all of them. Resolves with their number. */
   retry(o?: Call & { readonly ids?: readonly string[] | undefined }): Promise<number>

@@ -6,12 +6,14 @@ import { pause, settlesWithin } from '../base/pause.js'
 import { retryClassOf } from '../base/retry.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import type { Holder } from '../coordination/holder.js'
+import { reportLateSuccess } from '../coordination/late-success.js'
 import type { LeaseTerms } from '../coordination/lease-pool.js'
-import { type AttemptWorld, graceMs } from './attempt.js'
+import { type AttemptWorld, graceMs, newScope } from './attempt.js'
+import { Failures, type FailureWorld } from './failures.js'
 import { follow } from './follow.js'
-import { Shift } from './shift.js'
+import { type End, Shift, type ShiftWorld } from './shift.js'
 
-export interface WorkerTerms extends Pick<AttemptWorld, 'queue' | 'handler'> {
+export interface WorkerTerms extends Pick<AttemptWorld, 'queue' | 'handler'>, Pick<FailureWorld, 'onFailed'> {
   readonly concurrency: number
   readonly lease: LeaseTerms
   readonly stopMs: number
@@ -28,15 +30,21 @@ export class Worker {
   readonly #stopping = new AbortController()
   /** Aborts when the running jobs have had their time. */
   readonly #overdue = new AbortController()
-  readonly #warnedMs = new Map<string, number>()
+  readonly #world: ShiftWorld
+  /** By kind: the last warning, and how many were left out since. */
+  readonly #warned = new Map<string, { readonly atMs: number; leftOut: number }>()
   readonly #isWorking = (): boolean => !this.#isDone
   #shift: Shift | undefined
   #work: Promise<void> = Promise.resolve()
+  #lateReports: Promise<unknown> = Promise.resolve()
   #isDone = false
 
   constructor(holder: Holder, terms: WorkerTerms) {
     this.#holder = holder
     this.#terms = terms
+    const { queue, handler, onFailed } = terms
+    const world = { ...holder.world, queue, handler, onFailed, scope: newScope(), warn: this.#warn.bind(this) }
+    this.#world = { ...world, failures: new Failures(world), succeededLate: (ends) => this.#reportLate(ends) }
   }
 
   /** @throws {SkeinError} ERR_SKEIN_STOPPED */
@@ -44,10 +52,12 @@ export class Worker {
     const leave = this.#holder.enlist(`queue ${this.#terms.queue}`, (withinMs) =>
       this.stop(Math.min(withinMs, this.#terms.stopMs)),
     )
-    this.#work = this.#run().finally(() => {
-      this.#isDone = true
-      leave()
-    })
+    this.#work = this.#run()
+      .then(() => this.#finishReports())
+      .finally(() => {
+        this.#isDone = true
+        leave()
+      })
   }
 
   /** Never rejects. Of several calls, the one whose time ends first aborts the jobs. */
@@ -58,7 +68,7 @@ export class Worker {
     const cancel = clock.after(withinMs, () => this.#overdue.abort())
     await abortable(this.#work, this.#overdue.signal, 'stop').catch(() => undefined) // the time is over
     cancel()
-    this.#shift?.abort(new SkeinError('ERR_SKEIN_STOPPED', 'the worker has stopped', { what: 'worker' }))
+    this.#shift?.abort(new SkeinError('ERR_SKEIN_STOPPED', 'the worker has stopped', { what: 'worker' }), 'stop')
     await settlesWithin(this.#work, clock, graceMs + farewellMs)
   }
 
@@ -66,7 +76,10 @@ export class Worker {
     const [{ world, lease: leaseOf }, { signal }] = [this.#holder, this.#stopping]
     for (let failures = 0; !signal.aborted; ) {
       try {
-        await this.#serve(await abortable(leaseOf(this.#terms.lease, this.#isWorking), signal, 'lease'))
+        const lease = await abortable(leaseOf(this.#terms.lease, this.#isWorking), signal, 'lease')
+        // Otherwise this worker would take the jobs again that it has just completed.
+        await abortable(this.#lateReports, signal, 'late reports')
+        await this.#serve(lease)
         failures = 0
       } catch (error) {
         if (signal.aborted) return
@@ -77,22 +90,34 @@ export class Worker {
     }
   }
 
+  #reportLate(ends: readonly End[]): void {
+    const [{ world, stopped }, { queue }] = [this.#holder, this.#terms]
+    const [earlier, report] = [this.#lateReports, reportLateSuccess(world, 'queues.succeed', { queue, ends }, stopped)]
+    this.#lateReports = report.then(() => earlier)
+  }
+
+  async #finishReports(): Promise<void> {
+    await Promise.all([settlesWithin(this.#lateReports, this.#world.clock, farewellMs), this.#world.failures.settled()])
+  }
+
   /** Resolves when the lease has ended or the worker stops, and its attempts are over. */
   async #serve(lease: HeldLease): Promise<void> {
-    const [{ world }, { queue, handler, concurrency }] = [this.#holder, this.#terms]
-    const warn: AttemptWorld['warn'] = (kind, id, words) => this.#warn(kind, id, words)
-    const shift = new Shift({ ...world, queue, handler, warn }, lease, concurrency)
+    const [{ world }, { queue, concurrency }] = [this.#holder, this.#terms]
+    const [shift, done] = [new Shift(this.#world, lease, concurrency), new AbortController()]
+    // A worker that stops follows the leader until its jobs have ended, because they can still be cancelled.
+    void shift.done.then(() => done.abort())
+    if (this.#stopping.signal.aborted) void shift.close()
     const request = { queue, lease: lease.id, worker: shift.id, concurrency }
     this.#shift = shift
     // A cluster below level 6 refuses this, and then takes the worker for idle.
     if (world.task !== undefined) lease.call('leases.setTask', { lease: lease.id, task: world.task }).catch(() => undefined)
     try {
-      while (lease.isLive() && !this.#stopping.signal.aborted) {
+      while (lease.isLive() && !done.signal.aborted) {
         // The lease's renewals notice a new leader long before this stream has been silent for its limit.
         const over = new AbortController()
-        const undo = [lease.signal, lease.following, this.#stopping.signal].map((each) => whenAborted(each, () => over.abort()))
+        const undo = [lease.signal, lease.following, done.signal].map((each) => whenAborted(each, () => over.abort()))
         const open = (signal: AbortSignal) => world.caller.stream('queues.follow', request, signal)
-        await follow(world, over.signal, open, (isReady) => isReady && shift.wake()).finally(() => {
+        await follow(world, over.signal, open, (notice) => shift.receive(notice)).finally(() => {
           for (const each of undo) each()
         })
       }
@@ -103,13 +128,15 @@ export class Worker {
     }
   }
 
-  #warn(kind: string, id: string | undefined, words: string): void {
+  #warn(kind: string, id: string | undefined, words: string, stack?: string): void {
     const [{ clock, logger }, { queue }] = [this.#holder.world, this.#terms]
-    if (clock.now() < (this.#warnedMs.get(kind) ?? Number.NEGATIVE_INFINITY) + warnEveryMs) return
-    this.#warnedMs.set(kind, clock.now())
+    const last = this.#warned.get(kind)
+    if (last !== undefined && clock.now() < last.atMs + warnEveryMs) return void last.leftOut++
+    this.#warned.set(kind, { atMs: clock.now(), leftOut: 0 })
+    const more = last?.leftOut ? ` (${last.leftOut} such warnings were left out)` : ''
     logger.warn(
-      { queue, ...(id !== undefined && { job: id }) },
-      `queue ${queue}: ${id === undefined ? '' : `job ${id}: `}${words}`,
+      { queue, ...(id !== undefined && { job: id }), ...(stack && { stack }) },
+      `queue ${queue}: ${id === undefined ? '' : `job ${id}: `}${words}${more}`,
     )
   }
 }

@@ -20,7 +20,7 @@ const skein = async (line: string) =>
   (await promisify(execFile)(process.execPath, [main, ...line.split(' '), '--connect', url])).stdout
 t.jobs = 2
 
-t.test('an operator finds, retries and purges a dead job', async (t) => {
+t.test('an operator finds, retries, cancels and purges a dead job', async (t) => {
   const mail = createQueue(peer, 'mail')
   const worker = mail.work(() => Promise.reject(new Error('no such address')))
   await t.rejects((await mail.add({ to: 'ada' }, { id: 'one', attemptsMax: 1 })).result(), { code: 'ERR_SKEIN_JOB_FAILED' })
@@ -34,6 +34,11 @@ t.test('an operator finds, retries and purges a dead job', async (t) => {
   t.match(await skein('queue jobs mail --state dead'), /^one +dead .* no such address$/m)
   t.match(JSON.parse(await skein('queue inspect mail one')), { data: { to: 'ada' }, errors: [{ message: 'no such address' }] })
   t.same(JSON.parse(await skein('queue retry mail --format json')), { name: 'mail', retried: 1 })
+  await t.rejects(skein('queue cancel mail one other'), {
+    code: 1,
+    stdout: /cancelled 1 job/,
+    stderr: /1 of .* unknown, or finished/,
+  })
   t.equal(await skein('queue purge mail --all'), 'queue mail: removed 1 job\n')
   await t.rejects(skein('queue retry mail'), { code: 1, stderr: /no queue named mail/ })
 })

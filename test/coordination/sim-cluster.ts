@@ -45,9 +45,9 @@ export class SimCluster {
   lossRate = 0
   #epoch = 0
 
-  static async open(seed = 1): Promise<SimCluster> {
+  static async open(seed = 1, level = 6): Promise<SimCluster> {
     const harness = await openHarness({ seed })
-    await harness.submit(found, { op: 'cluster.level', level: 5 }, ...[...'abcdefghz'].flatMap((id) => node(id)))
+    await harness.submit(found, { op: 'cluster.level', level }, ...[...'abcdefghz'].flatMap((id) => node(id)))
     return new SimCluster(harness, seededRandom(seed + 1_000_000))
   }
 
@@ -246,6 +246,8 @@ export class SimProcess {
     const context = { namespace: 'default', signal: ended.signal, principal: { role: 'worker' } } as never
     for await (const item of (this.stuckWith ?? this.#cluster.leader).verbs[verb](params, context)) {
       await pause(this.clock, stepMs)
+      // The reader left during a cut.
+      if (this.#isConnected && signal.aborted) break
       if (this.#isConnected) yield item
     }
     for (const each of unlisten) each()

@@ -1,20 +1,7 @@
-/** The real queue objects, verbs, keepers and store, in virtual time. */
-import { once } from 'node:events'
 import t from 'tap'
 import { pause } from '../../lib/base/pause.js'
 import { createQueue, FinalError, type Job } from '../../lib/queue/index.js'
-import { SimCluster } from '../coordination/sim-cluster.js'
-
-async function open() {
-  const cluster = await SimCluster.open()
-  const [a, b] = [cluster.start('a'), cluster.start('b')]
-  const [queue, ofA, ofB] = [createQueue(cluster.start('z').app, 'q'), createQueue(a.app, 'q'), createQueue(b.app, 'q')]
-  const jobOf = async (id: string) => (await cluster.settle(queue.get(id)))!
-  const keyOf = (key: string) => Buffer.from(cluster.harness.store.view().key(key)?.value ?? []).toString()
-  return { cluster, a, b, queue, ofA, ofB, jobOf, keyOf }
-}
-
-const untilAborted = ({ signal }: Job) => once(signal, 'abort')
+import { open, untilAborted } from './support.js'
 
 t.test('idle workers write nothing, also across an election, and one job wakes one of them', async (t) => {
   const { cluster, queue, ofA, ofB } = await open()
@@ -246,6 +233,11 @@ t.test('bad input is refused by name, and nothing is sent', async (t) => {
     [() => queue.add(1, { delay: 5 } as never), /did you mean delayMs/],
     [() => queue.add(1, { id: '' }), /add: id: expected text/],
     [() => queue.add(1, { group: 'a\0b' }), /add: group: expected text/],
+    [() => queue.add(1, { replace: true }), /id: expected the id of the job to replace/],
+    [() => queue.add(1, { id: 'a', replace: 'yes' as never }), /replace: expected true or false/],
+    [() => queue.cancel({ id: 'a' } as never), /cancel: id: expected text/],
+    [() => queue.configure({ rateMax: 0 }), /rateMax: expected/],
+    [() => queue.work(() => 1, { onFailed: 1 as never }), /onFailed: expected a function/],
     [() => queue.add(1, { attemptsMax: 0 }), /attemptsMax/],
     [() => queue.add(1, { writes: [{ key: 'k' } as never] }), /writes\.0: expected/],
     [() => queue.add(1, { checks: [{ key: 'k' } as never] }), /checks\.0: expected a version or a value/],

@@ -11,6 +11,8 @@ import type { Session } from '../session.js'
 type Removable = Exclude<QueueJobState, 'active'>
 
 const removable = jobStates.filter((state) => state !== 'active')
+/** Scripts read the columns of `ls` by position, and a purge of completed jobs includes the cancelled ones. */
+const isMain = (state: QueueJobState): boolean => state !== 'cancelled'
 const pageMax = 500
 const deadShown = 10
 
@@ -24,7 +26,8 @@ export function addQueueCommands(program: Command, act: Act): void {
     .option('--limit <n>', 'the most jobs to list (default 100)', count)
     .action(act(jobs))
   add('retry <queue> [id...]', 'run dead jobs again; without ids, all of them').action(act(retry))
-  add('purge <queue> [id...]', 'remove jobs; without ids and flags, the completed and dead ones')
+  add('cancel <queue> <id...>', 'end jobs for good, and abort those that run').action(act(cancel))
+  add('purge <queue> [id...]', 'remove jobs; without ids and flags, the finished ones')
     .option('--state <state>', 'remove the jobs in this state; may be repeated', states)
     .addOption(new Option('--all', 'remove all jobs that are not active').conflicts('state'))
     .action(act(purge))
@@ -36,7 +39,9 @@ async function list(session: Session): Promise<ExitCode> {
   const queues = await (await session.cluster()).queues.list(session.call)
   const columns: readonly Column<QueueStatus>[] = [
     { head: 'NAME', text: ({ name }) => name },
-    ...jobStates.map((state) => ({ head: state.toUpperCase(), text: ({ counts }: QueueStatus) => String(counts[state]) })),
+    ...jobStates
+      .filter(isMain)
+      .map((state) => ({ head: state.toUpperCase(), text: ({ counts }: QueueStatus) => String(counts[state]) })),
     { head: 'WORKERS', text: ({ workers }) => (queues.stale ? '-' : String(workers)) },
     { head: 'OLDEST', text: ({ counts, oldestWaitingMs }) => (counts.waiting === 0 ? '-' : age(new Date(0), oldestWaitingMs)) },
     { head: 'STATE', text: ({ isPaused }) => (isPaused ? 'paused' : 'running') },
@@ -91,6 +96,11 @@ async function retry(session: Session, name: string, ids: readonly string[]): Pr
   return report(session, name, ids, ['retried', retried], 'unknown, or not dead')
 }
 
+async function cancel(session: Session, name: string, ids: readonly string[]): Promise<ExitCode> {
+  const { queues } = await find(session, name)
+  return report(session, name, ids, ['cancelled', await queues.cancel(name, ids, session.call)], 'unknown, or finished')
+}
+
 async function purge(
   session: Session,
   name: string,
@@ -98,7 +108,7 @@ async function purge(
   o: { readonly state?: readonly Removable[]; readonly all?: boolean },
 ): Promise<ExitCode> {
   const { queues } = await find(session, name)
-  const which = { ids: ids.length === 0 ? undefined : ids, states: o.all ? removable : o.state }
+  const which = { ids: ids.length === 0 ? undefined : ids, states: o.all ? removable.filter(isMain) : o.state }
   const removed = await queues.purge(name, { ...session.call, ...which })
   return report(session, name, ids, ['removed', removed], o.state ? 'unknown, or in another state' : 'unknown, or active')
 }

@@ -8,8 +8,9 @@ import { asBytes, jobsPerCommand, type QueueJobState, type QueueRecord } from '.
 import type { Op } from '../../store/command.js'
 import { namespacesSeen } from '../../store/nouns/namespace/queries.js'
 import { emptyQueue } from '../../store/nouns/queue/moves.js'
+import { hasJobControl } from '../../store/nouns/queue/queries.js'
 import type { Store } from '../../store/store.js'
-import { pageOfJobs, presentJob, presentQueue, takenJob } from '../queues/present.js'
+import { pageOfJobs, presentJob, presentQueue, takenJob, takenJobOfLevel5 } from '../queues/present.js'
 import type { QueueKeeper } from '../queues/queue-keeper.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { answersOf } from './kv.js'
@@ -46,7 +47,10 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
       keeper()?.proposed(keyIn(context.namespace, queue))
     const { result: firstSeq = 0 } = await submitted
     const [index, seen] = [indexOf(queue, context), new Set<string>()]
-    return entry.jobs.map(([id]) => seen.size < seen.add(id).size && (index.get(id)?.seq ?? firstSeq) >= firstSeq)
+    const replacing = new Set(entry.replace)
+    return entry.jobs.map(
+      ([id], at) => (seen.size < seen.add(id).size && (index.get(id)?.seq ?? firstSeq) >= firstSeq) || replacing.has(at),
+    )
   }
 
   /** Repeats an operation for the jobs that are in `states` now, so that jobs which keep arriving cannot prolong the call. */
@@ -77,8 +81,13 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
       await submit({ op: 'queue.exchange', ...exchange }, context)
       const jobs = store.view().queues.takenIn(exchange.lease, exchange.turn)
       keeper()?.exchanged(keyIn(context.namespace, exchange.queue), worker, exchange.take - jobs.length)
-      return jobs.map(takenJob)
+      return jobs.map(hasJobControl(store.view()) ? takenJob : takenJobOfLevel5)
     },
+    'queues.succeed': async (report, context) => {
+      await submit({ op: 'queue.succeed', ...report }, context)
+      return null
+    },
+    'queues.cancel': async (which, context) => (await submit({ op: 'queue.cancel', ...which }, context)).result ?? 0,
     'queues.follow': (request, { namespace, signal }) =>
       world.queueKeeper().follow(keyIn(namespace, request.queue), request, signal),
     async *'queues.results'({ queue, ids }, { namespace, signal }) {
@@ -100,7 +109,9 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
     },
     'queues.retry': (params, context) => sweep({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
     'queues.purge': (params, context) => {
-      const states = purgeOrder.filter((state) => params.states.includes(state))
+      const states: QueueJobState[] = purgeOrder.filter((state) => params.states.includes(state))
+      if (hasJobControl(store.view()) && (states.includes('completed') || params.states.includes('cancelled')))
+        states.push('cancelled')
       return sweep({ op: 'queue.purge', ...params, states, count: 0 }, states, context)
     },
     'queues.configure': async (change, context) => {

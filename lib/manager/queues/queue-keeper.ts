@@ -7,15 +7,18 @@ import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Params } from '../../contract/control.js'
-import { type JobEnding, queueMarkMs } from '../../contract/queues.js'
+import { type JobEnding, queueMarkMs, type WorkerNotice } from '../../contract/queues.js'
 import { nameKey } from '../../model/lease.js'
 import { inNamespace } from '../../model/namespace.js'
-import { jobsPerCommand } from '../../model/queue.js'
+import { isRevoked, jobsPerCommand } from '../../model/queue.js'
+import { noLease } from '../../store/nouns/queue/job.js'
 import { nextFor, nextToDrop, startable } from '../../store/nouns/queue/queries.js'
+import { moreStartsAtMs } from '../../store/nouns/queue/rate.js'
 import type { QueueView } from '../../store/nouns/queue/tables.js'
 import type { Store } from '../../store/store.js'
 import type { Keeper } from '../keepers/leadership.js'
 import { Feed } from './feed.js'
+import { revocationsFor } from './present.js'
 import { ResultFeeds } from './result-feeds.js'
 
 export interface QueueKeeperWorld {
@@ -68,6 +71,8 @@ export class QueueKeeper implements Keeper {
   start(): void {
     this.#unobserve = this.#queues.observe((queue, id, job) => {
       if (id !== undefined) this.#results.written(queue, id, job)
+      if (job !== undefined && isRevoked(job))
+        for (const { lease, feed } of this.#followers.get(queue)?.values() ?? []) if (lease === job.hold?.lease) feed.poke()
       this.#lookSoon(queue)
     })
     for (const record of this.#queues.all()) this.#lookSoon(nameKey(record))
@@ -85,8 +90,8 @@ export class QueueKeeper implements Keeper {
     return this.#followers.get(queue)?.size ?? 0
   }
 
-  /** Each item says whether a job can start on this worker. So a mark also makes up for a wake-up that was lost. */
-  async *follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<boolean> {
+  /** Each item has all that the worker must know. So a mark also makes up for an item that was lost. */
+  async *follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
     if (this.#isStopped) return
     const { lease, worker, concurrency } = request
     const follower: Follower = { lease, feed: new Feed(), free: concurrency, woken: undefined }
@@ -95,9 +100,8 @@ export class QueueKeeper implements Keeper {
     this.#followers.set(queue, followers.set(worker, follower))
     this.#startMarks()
     follower.feed.poke()
-    const isReady = (): boolean =>
-      follower.woken?.isAhead ?? (startable(this.#queues, queue) > 0 && nextFor(this.#queues, queue, lease) !== undefined)
-    yield* follower.feed.read(signal, isReady, () => {
+    const notice = () => this.#noticeFor(queue, follower)
+    yield* follower.feed.read(signal, notice, () => {
       if (followers.get(worker) !== follower) return
       followers.delete(worker)
       if (followers.size === 0) this.#followers.delete(queue)
@@ -143,6 +147,13 @@ export class QueueKeeper implements Keeper {
     return this.#world.store.view().queues
   }
 
+  #noticeFor(queue: string, { lease, woken }: Follower): WorkerNotice {
+    const [queues, nowMs] = [this.#queues, this.#world.store.time.now()]
+    const isReady = woken?.isAhead ?? (startable(queues, queue, nowMs) > 0 && nextFor(queues, queue, lease) !== undefined)
+    const revoked = revocationsFor(lease, queues.index(queue).revoked)
+    return revoked.length === 0 ? isReady : { isReady, revoked }
+  }
+
   #feeds(): readonly Feed[] {
     const followers = [...this.#followers.values()].flatMap((each) => [...each.values()])
     return [...followers.map(({ feed }) => feed), ...this.#results.feeds()]
@@ -166,7 +177,10 @@ export class QueueKeeper implements Keeper {
     this.#results.flush()
     for (const queue of queues) {
       const nowMs = this.#world.store.time.now()
-      const [tidyMs, wakeMs] = [this.#tidyAtMs(queue), this.#wake(queue, nowMs)]
+      const [tidyMs, wakeMs] = [
+        this.#tidyAtMs(queue),
+        Math.min(this.#wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
+      ]
       if (tidyMs <= nowMs) void this.#tidy(queue)
       this.#lookAt(queue, tidyMs <= nowMs ? wakeMs : Math.min(tidyMs, wakeMs), nowMs)
     }
@@ -174,7 +188,7 @@ export class QueueKeeper implements Keeper {
 
   /** Wakes as many idle workers as the jobs need. Returns when to look again. */
   #wake(queue: string, nowMs: number): number {
-    let jobs = startable(this.#queues, queue)
+    let jobs = startable(this.#queues, queue, nowMs)
     const followers = jobs === 0 ? [] : [...(this.#followers.get(queue)?.values() ?? [])]
     for (const { woken } of followers) if (woken !== undefined && woken.untilMs > nowMs) jobs -= woken.jobs
     for (const follower of followers) {
@@ -190,6 +204,7 @@ export class QueueKeeper implements Keeper {
 
   #tidyAtMs(queue: string): number {
     if (this.#tidying.has(queue)) return Number.POSITIVE_INFINITY
+    if (this.#queues.countHeldBy(noLease) > 0 && this.#queues.index(queue).revoked.size > 0) return 0
     const dueMs = this.#queues.index(queue).first('delayed')?.atMs ?? Number.POSITIVE_INFINITY
     return Math.min(dueMs, (nextToDrop(this.#queues, queue)?.atMs ?? Number.POSITIVE_INFINITY) + dropLateMs)
   }

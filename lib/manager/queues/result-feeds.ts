@@ -77,7 +77,7 @@ function takeUnsent({ feed, unsent }: Reader): JobEnding[] {
   for (const [id, job] of unsent) {
     if (bytes >= resultBytesMax) break
     const ending = endingOf(id, job)
-    bytes += id.length + (ending.result?.length ?? 0) + (ending.error?.length ?? 0) + 100
+    bytes += id.length + (ending.result?.length ?? 0) + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0) + 100
     endings.push(ending)
     unsent.delete(id)
   }

@@ -5,6 +5,8 @@ import { createQueue, type Queue } from '../../../lib/queue/index.js'
 import type { Operator } from './operator.js'
 
 const groups = ['a', 'b']
+/** The data of a job that is cancelled or replaced. */
+const draft = 0
 const jobsPerStep = 8
 /** Four jobs of a group in a row outlast the latest second fault of a step. */
 const jobMs = 3_000
@@ -35,12 +37,18 @@ export class Mailroom {
       const place = ++this.#places
       return { id: `mail${place}`, data: place, group: groups[at % groups.length], attemptsMax: 10 }
     })
-    await operator.until(() => this.#queue.addMany(jobs).then(() => undefined, String))
+    // Each draft runs until it is aborted, and stands before the jobs of its group.
+    const [dropped, edited] = groups.map((group) => ({ id: `draft${this.#places}${group}`, data: draft, group, attemptsMax: 10 }))
+    const untilDone = (call: () => Promise<unknown>) => operator.until(() => call().then(() => undefined, String))
+    await untilDone(() => this.#queue.addMany([dropped!, edited!, ...jobs]))
+    await pause(world.time.clock, 200)
+    await untilDone(() => this.#queue.cancel(dropped!.id))
+    await untilDone(() => this.#queue.add(this.#places, { id: edited!.id, group: edited!.group, attemptsMax: 10, replace: true }))
     await play()
     await operator.until(() => this.#unrest().catch(String))
     // A restore loses what came after its backup.
     if (operator.spareKeys.length < restoresLeft) return
-    for (const { id } of jobs)
+    for (const { id } of [...jobs, edited!])
       if ((await this.#queue.get(id))?.state !== 'completed') world.judge.breaks('data', `the acknowledged job ${id} is lost`)
   }
 
@@ -65,6 +73,7 @@ export class Mailroom {
     const restoresLeft = spareKeys.length
     this.#queue.work(
       async ({ id, data: place, group, signal, commit }) => {
+        if (place === draft) return await pause(world.time.clock, 3_600_000, signal)
         const [last, own] = [this.#running.get(group), { place, signal, isOver: false }]
         // After a restore, the jobs of the backup run again.
         if (last !== undefined && spareKeys.length === restoresLeft) {

@@ -8,6 +8,7 @@ import { checkNamespace, needOfNamespace } from './queries.js'
 export function operationInNamespace<S extends Shape>(
   { fields, ...traits }: Traits & { readonly fields: S },
   apply: NoInfer<Operation<FieldsOf<S> & InNamespace>['apply']>,
+  needs?: NoInfer<Operation<FieldsOf<S>>['needs']>,
 ): Operation<FieldsOf<S> & InNamespace> {
   return {
     ...traits,
@@ -18,6 +19,6 @@ export function operationInNamespace<S extends Shape>(
         checkNamespace(draft.tables, op.namespace)
       apply(draft, op)
     },
-    needs: needOfNamespace,
+    needs: (op) => needs?.(op) ?? needOfNamespace(op),
   }
 }

@@ -1,5 +1,5 @@
 /** The jobs of one queue, in the orders that its operations need. No operation visits more jobs than it changes. Pure. */
-import { isFinished, type JobRecord, jobStates, type QueueJobState } from '../../../model/queue.js'
+import { isFinished, isRevoked, type JobRecord, jobStates, listedState, type QueueJobState } from '../../../model/queue.js'
 import { OrderedList } from '../../ordered-list.js'
 
 export type TimePlace = Pick<JobRecord, 'atMs' | 'seq'>
@@ -30,8 +30,11 @@ export class JobIndex {
   readonly #leasesWithSuspect = new Map<string, number>()
   /** The unfinished jobs that have a group. */
   readonly #grouped = new OrderedList<JobRecord, GroupPlace>(byGroup)
+  readonly #revoked = new Set<JobRecord>()
+  readonly #revokedByGroup = new Map<string, JobRecord>()
+  readonly #lostByGroup = new Map<string, JobRecord>()
   #sizeBytes = 0
-  #completedBytes = 0
+  #spentBytes = 0
 
   constructor(key: string) {
     this.key = key
@@ -43,8 +46,20 @@ export class JobIndex {
   get sizeBytes(): number {
     return this.#sizeBytes
   }
-  get completedBytes(): number {
-    return this.#completedBytes
+  /** The number of completed and cancelled jobs. These are history, and give way to new jobs. */
+  get spent(): number {
+    return this.count('completed') + this.count('cancelled')
+  }
+  get firstSpent(): JobRecord | undefined {
+    const [completed, cancelled] = [this.first('completed'), this.first('cancelled')]
+    return cancelled !== undefined && (completed === undefined || byTime(cancelled, completed) < 0) ? cancelled : completed
+  }
+  /** In no fixed order. */
+  get revoked(): ReadonlySet<JobRecord> {
+    return this.#revoked
+  }
+  get spentBytes(): number {
+    return this.#spentBytes
   }
   get(id: string): JobRecord | undefined {
     return this.#jobs.get(id)
@@ -60,10 +75,14 @@ export class JobIndex {
   slice(state: QueueJobState, count: number, from?: TimePlace): readonly JobRecord[] {
     return this.#states[state].slice(count, from)
   }
-  /** The only job of the group that is not blocked. */
+  /** The job for which the rest of the group waits. */
   headOf(group: string): JobRecord | undefined {
     const [job] = this.#grouped.slice(1, { group, seq: 0 })
-    return job?.group === group ? job : undefined
+    return this.#revokedByGroup.get(group) ?? (job?.group === group ? job : undefined)
+  }
+  /** The only job of the group that has a `lostTurn`. */
+  lostIn(group: string): JobRecord | undefined {
+    return this.#lostByGroup.get(group)
   }
   /** The waiting job that this lease gets next. */
   nextFor(lease: string): JobRecord | undefined {
@@ -84,12 +103,16 @@ export class JobIndex {
   #list(job: JobRecord, act: 'add' | 'delete'): void {
     const by = act === 'add' ? 1 : -1
     const isSuspect = job.tries.losses >= suspectLosses
-    this.#states[job.state][act](job)
+    const state = listedState(job)
+    this.#states[state][act](job)
+    if (isRevoked(job)) this.#revoked[act](job)
+    if (job.hold?.group) listUnder(this.#revokedByGroup, job.hold.group, job, act)
+    if (job.group !== '' && job.tries.lostTurn !== undefined) listUnder(this.#lostByGroup, job.group, job, act)
     if (job.state === 'waiting') (isSuspect ? this.#suspects : this.#ready)[act](job)
     if (job.group !== '' && !isFinished(job)) this.#grouped[act](job)
     const bytes = by * bytesOf(job)
     this.#sizeBytes += bytes
-    if (job.state === 'completed') this.#completedBytes += bytes
+    if (state === 'completed' || state === 'cancelled') this.#spentBytes += bytes
     if (!isSuspect || job.hold === undefined) return
     const count = (this.#leasesWithSuspect.get(job.hold.lease) ?? 0) + by
     if (count === 0) this.#leasesWithSuspect.delete(job.hold.lease)
@@ -97,9 +120,14 @@ export class JobIndex {
   }
 }
 
+function listUnder(jobs: Map<string, JobRecord>, group: string, job: JobRecord, act: 'add' | 'delete'): void {
+  if (act === 'add') jobs.set(group, job)
+  else jobs.delete(group)
+}
+
 /** What counts against the limit on bytes. */
 export function bytesOf({ id, group, data, result, tries }: JobRecord): number {
   let bytes = id.length + group.length + data.length + result.length
-  for (const { message } of tries.errors) bytes += message.length
+  for (const { message, stack = '' } of tries.errors) bytes += message.length + stack.length
   return bytes
 }

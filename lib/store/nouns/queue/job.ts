@@ -1,6 +1,9 @@
 /** Makes the records of jobs. Equal parts are shared between records, which halves the memory of a long queue. Pure. */
 import type { Hold, JobPolicy, JobRecord, QueueJobState, Tries } from '../../../model/queue.js'
 
+/** The lease of a revoked hold that came from a backup. */
+export const noLease = ''
+
 export const untried: Tries = Object.freeze({ attempt: 0, failures: 0, losses: 0, errors: Object.freeze([]) })
 const triedOnce: Tries = Object.freeze({ ...untried, attempt: 1 })
 
@@ -18,7 +21,14 @@ export function moved(
 }
 
 export function started(tries: Tries): Tries {
-  return tries === untried ? triedOnce : { ...tries, attempt: tries.attempt + 1 }
+  return tries === untried ? triedOnce : { ...withoutLostTurn(tries), attempt: tries.attempt + 1 }
+}
+
+/** From now on, no late success counts. */
+export function withoutLostTurn(tries: Tries): Tries {
+  if (tries.lostTurn === undefined) return tries
+  const { lostTurn: _, ...rest } = tries
+  return rest
 }
 
 let lastPolicy: JobPolicy = [0, 0, 0, 0]

@@ -1,9 +1,17 @@
 /** How a job changes its state. The command that frees a group also unblocks its next job. Pure. */
 import { inNamespace } from '../../../model/namespace.js'
-import { type JobError, type JobRecord, jobKey, type QueueRecord, type QueueTotals, type Tries } from '../../../model/queue.js'
+import {
+  isRevoked,
+  type JobError,
+  type JobRecord,
+  jobKey,
+  type QueueRecord,
+  type QueueTotals,
+  type Tries,
+} from '../../../model/queue.js'
 import type { Draft } from '../../draft.js'
-import { moved } from './job.js'
-import { nextToDrop } from './queries.js'
+import { moved, withoutLostTurn } from './job.js'
+import { hasJobControl, nextToDrop } from './queries.js'
 
 const errorsKept = 10
 /** A job may lose as many workers as it has attempts, within these bounds. With fewer, ordinary crashes would kill jobs. */
@@ -62,19 +70,47 @@ export function entryState(draft: Draft, queue: string, group: string, dueMs: nu
   return dueMs > draft.atMs ? 'delayed' : 'waiting'
 }
 
-export function finish(draft: Draft, job: JobRecord, state: 'completed' | 'dead', tries: Tries, result = ''): void {
-  writeJob(draft, moved(job, state, draft.atMs, tries, undefined, result))
+export function complete(draft: Draft, job: JobRecord, tries: Tries, result = ''): void {
+  writeJob(draft, moved(job, 'completed', draft.atMs, withoutLostTurn(tries), undefined, result))
   unblockNext(draft, job)
 }
 
-function unblockNext(draft: Draft, { queue, group }: JobRecord): void {
-  const next = group === '' ? undefined : draft.tables.queues.index(queue).headOf(group)
-  if (next?.state === 'blocked') writeJob(draft, moved(next, next.atMs > draft.atMs ? 'delayed' : 'waiting', next.atMs))
+/** A running attempt keeps its hold, and so its group and its place under `concurrencyMax`. */
+export function cancel(draft: Draft, job: JobRecord): void {
+  const hold = job.hold && { group: job.group, ...job.hold }
+  writeJob(draft, moved(job, 'cancelled', draft.atMs, withoutLostTurn(job.tries), hold))
+  unblockNext(draft, job)
 }
 
-export function withError(draft: Draft, { tries, hold }: JobRecord, reason: JobError['reason'], message: string): Tries {
-  const error = { attempt: tries.attempt, atMs: draft.atMs, node: hold?.node ?? '', reason, message }
-  return { ...tries, errors: [...tries.errors.slice(1 - errorsKept), error] }
+/** The attempt of a cancelled or replaced job has ended. Its outcome is dropped. */
+export function endRevoked(draft: Draft, job: JobRecord): void {
+  const free = moved(job, job.state, job.atMs)
+  writeJob(draft, free)
+  if (job.group === '') unblock(draft, free)
+  // A replacement may belong to another group.
+  for (const group of [job.group, job.hold?.group ?? '']) unblockNext(draft, { queue: job.queue, group })
+}
+
+function unblockNext(draft: Draft, { queue, group }: Pick<JobRecord, 'queue' | 'group'>): void {
+  if (group !== '') unblock(draft, draft.tables.queues.index(queue).headOf(group))
+}
+
+function unblock(draft: Draft, job: JobRecord | undefined): void {
+  if (job?.state === 'blocked' && job.hold === undefined)
+    writeJob(draft, moved(job, job.atMs > draft.atMs ? 'delayed' : 'waiting', job.atMs))
+}
+
+export function withError(
+  draft: Draft,
+  { tries, hold }: JobRecord,
+  reason: JobError['reason'],
+  message: string,
+  stack = '',
+): Tries {
+  const error = { attempt: tries.attempt, atMs: draft.atMs, node: hold?.node ?? '', reason, message, ...(stack && { stack }) }
+  const [earlier, last] = [tries.errors.slice(1 - errorsKept), tries.errors.at(-1)]
+  // Most retries fail in the same place.
+  return { ...tries, errors: [...(last?.stack === stack ? earlier.with(-1, { ...last, stack: '' }) : earlier), error] }
 }
 
 /** Ends an attempt that failed. `tries` already has its error. */
@@ -88,7 +124,8 @@ export function fail(draft: Draft, job: JobRecord, tries: Tries, next: 'retry' |
 
 function bury(draft: Draft, job: JobRecord, tries: Tries, counts: Counts): void {
   counts.dead = (counts.dead ?? 0) + 1
-  finish(draft, job, 'dead', tries)
+  writeJob(draft, moved(job, 'dead', draft.atMs, tries))
+  unblockNext(draft, job)
 }
 
 /** Doubles with each failure. Up to a quarter is added, so that jobs that failed together do not return together. */
@@ -108,11 +145,15 @@ export function putBack(draft: Draft, job: JobRecord, tries: Tries): void {
 export function freeJobsOf(draft: Draft, lease: string): void {
   const byQueue = new Map<string, Counts>()
   for (const job of draft.tables.queues.heldBy(lease).sort((a, b) => a.seq - b.seq)) {
+    if (isRevoked(job)) {
+      endRevoked(draft, job)
+      continue
+    }
     const counts = byQueue.get(job.queue) ?? {}
     byQueue.set(job.queue, counts)
     counts.lost = (counts.lost ?? 0) + 1
     const lost = withError(draft, job, 'lost', 'its worker died, was blocked, or lost contact with the leader')
-    const tries = { ...lost, losses: lost.losses + 1 }
+    const tries = { ...lost, losses: lost.losses + 1, ...(hasJobControl(draft.tables) && { lostTurn: job.hold?.turn }) }
     if (tries.losses < Math.min(Math.max(job.policy[0], lossesMin), lossesMax)) putBack(draft, job, tries)
     else bury(draft, job, tries, counts)
   }

@@ -1,13 +1,22 @@
 /** The operations that add jobs and look after a queue. Pure. */
 
 import { keyIn } from '../../../model/lease.js'
-import { asText, isNewJob, type JobRecord, jobStates, type NewJob, settingNames } from '../../../model/queue.js'
+import {
+  asText,
+  isFinished,
+  isNewJob,
+  type JobRecord,
+  jobControlLevel,
+  jobStates,
+  type NewJob,
+  settingNames,
+} from '../../../model/queue.js'
 import { array, badMessage, boolean, natural, oneOf, optional, type Reader, record, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { moved, shared, untried } from './job.js'
+import { moved, noLease, shared, untried } from './job.js'
 import { changeKeys, keyChanges } from './key-changes.js'
-import { dropJob, emptyQueue, entryState, settle, writeJob, writeQueue } from './moves.js'
+import { cancel, dropJob, emptyQueue, entryState, freeJobsOf, settle, writeJob, writeQueue } from './moves.js'
 import { admitQueue, makeRoom } from './room.js'
 
 const newJob: Reader<NewJob> = (value, path) => {
@@ -19,16 +28,24 @@ const naturalOrNull: Reader<number | null> = (value, path) => (value === null ? 
 const choice = { queue: string, ids: optional(array(string)), count: natural }
 
 export const queueOps = {
-  /** Skips a job whose id is kept. If it skips all jobs, it also skips the keys. The result is the first new `seq`. */
+  /**
+   * Skips a job whose id is kept, unless `replace` lists its position. If it skips all jobs, it also skips the keys. The result is
+   * the first new `seq`.
+   */
   'queue.add': operationInNamespace(
-    { level: 5, isAnonymous: true, fields: { queue: string, jobs: array(newJob), keys: optional(keyChanges) } },
-    (draft, { queue: name, jobs, keys, namespace }) => {
+    {
+      level: 5,
+      isAnonymous: true,
+      fields: { queue: string, jobs: array(newJob), keys: optional(keyChanges), replace: optional(array(natural)) },
+    },
+    (draft, { queue: name, jobs, keys, replace, namespace }) => {
       const [{ queues }, key] = [draft.tables, keyIn(namespace, name)]
-      const fresh = withoutKnown(draft, key, jobs)
+      const fresh = withoutKnown(draft, key, jobs, new Set(replace))
       if (fresh.length > 0) {
         if (keys !== undefined) changeKeys(draft, keys, namespace)
         const bytes = fresh.reduce((sum, [id, data, , , group]) => sum + id.length + data.length + group.length, 0)
-        makeRoom(draft, namespace, name, { jobs: fresh.length, bytes })
+        const running = replace === undefined ? 0 : clearPlaces(draft, key, fresh)
+        makeRoom(draft, namespace, name, { jobs: fresh.length - running, bytes })
       }
       const was = recordOf(draft, name, namespace)
       let seq = was.nextSeq
@@ -37,16 +54,35 @@ export const queueOps = {
       writeQueue(draft, key, { ...was, nextSeq: seq, added: was.added + fresh.length })
       draft.result = was.nextSeq
     },
+    ({ replace }) => replace && { what: 'replace', level: jobControlLevel },
+  ),
+  /** Skips finished jobs. The result is the number of cancelled jobs. */
+  'queue.cancel': operationInNamespace(
+    { level: jobControlLevel, fields: { queue: string, ids: array(string) } },
+    (draft, { queue, ids, namespace }) => {
+      const key = keyIn(namespace, queue)
+      const jobs = chosen(draft, key, jobStates, { ids, count: 0 }).filter((job) => !isFinished(job))
+      for (const job of jobs) cancel(draft, job)
+      settle(draft, key, jobs.length)
+      draft.result = jobs.length
+    },
   ),
   /** Null restores a setting's default. */
   'queue.configure': operationInNamespace(
     { level: 5, fields: { queue: string, isPaused: optional(boolean), settings: record(naturalOrNull) } },
     (draft, { queue, isPaused, settings: change, namespace }) => {
-      const was = recordOf(draft, queue, namespace)
+      const { starts, ...was } = recordOf(draft, queue, namespace)
       const merged = settingNames.map((name) => [name, change[name] === undefined ? was.settings[name] : change[name]] as const)
       const settings = Object.fromEntries(merged.filter(([, value]) => typeof value === 'number'))
-      writeQueue(draft, keyIn(namespace, queue), { ...was, isPaused: isPaused ?? was.isPaused, settings })
+      writeQueue(draft, keyIn(namespace, queue), {
+        ...was,
+        isPaused: isPaused ?? was.isPaused,
+        settings,
+        ...(starts && 'rateMax' in settings && { starts }),
+      })
     },
+    ({ settings }) =>
+      'rateMax' in settings || 'rateWindowMs' in settings ? { what: 'rateMax', level: jobControlLevel } : undefined,
   ),
   /** Dead jobs start afresh, at the end of their groups. They keep their errors. The result is their number. */
   'queue.retry': operationInNamespace({ level: 5, fields: choice }, (draft, { queue, namespace, ...which }) => {
@@ -61,12 +97,12 @@ export const queueOps = {
     }
     writeQueue(draft, key, { ...was, nextSeq: seq })
   }),
-  /** Never removes an active job. The result is the number of removed jobs. */
+  /** Never removes a job that a worker holds. The result is the number of removed jobs. */
   'queue.purge': operationInNamespace(
     { level: 5, fields: { ...choice, states: array(oneOf(...jobStates)) } },
     (draft, { queue, namespace, states, ...which }) => {
       const key = keyIn(namespace, queue)
-      const jobs = chosen(draft, key, states, which).filter(({ state }) => state !== 'active')
+      const jobs = chosen(draft, key, states, which).filter(({ hold }) => hold === undefined)
       for (const job of jobs) dropJob(draft, job)
       settle(draft, key, 0)
       draft.result = jobs.length
@@ -77,6 +113,7 @@ export const queueOps = {
     { level: 5, isAnonymous: true, fields: { queue: string, count: natural } },
     (draft, { queue, count, namespace }) => {
       const key = keyIn(namespace, queue)
+      freeJobsOf(draft, noLease)
       for (let left = count; left > 0; left--) {
         const job = draft.tables.queues.index(key).first('delayed')
         if (job === undefined || job.atMs > draft.atMs) break
@@ -93,13 +130,29 @@ function recordOf(draft: Draft, name: string, namespace: string | undefined) {
   return found ?? emptyQueue(name, namespace)
 }
 
-function withoutKnown({ tables }: Draft, key: string, jobs: readonly NewJob[]): readonly NewJob[] {
-  const [index, seen] = [tables.queues.index(key), new Set<string>()]
-  return jobs.filter(([id]) => index.get(id) === undefined && seen.size < seen.add(id).size)
+function withoutKnown({ tables }: Draft, key: string, jobs: readonly NewJob[], replace: ReadonlySet<number>): readonly NewJob[] {
+  const [index, fresh] = [tables.queues.index(key), new Map<string, NewJob>()]
+  for (const [at, job] of jobs.entries()) {
+    if (replace.has(at)) fresh.delete(job[0])
+    else if (fresh.has(job[0]) || index.get(job[0]) !== undefined) continue
+    fresh.set(job[0], job)
+  }
+  return [...fresh.values()]
+}
+
+/** Ends the jobs that these jobs replace. Returns the number of running ones, whose records stay to pass on their holds. */
+function clearPlaces(draft: Draft, key: string, jobs: readonly NewJob[]): number {
+  const earlier = chosen(draft, key, jobStates, { ids: jobs.map(([id]) => id), count: 0 })
+  for (const job of earlier) {
+    if (job.hold === undefined) dropJob(draft, job)
+    else cancel(draft, { ...job, data: '', tries: untried })
+  }
+  return earlier.filter(({ hold }) => hold !== undefined).length
 }
 
 function newRecord(draft: Draft, queue: string, seq: number, [id, data, delayMs, priority, group, policy]: NewJob): JobRecord {
   const [addedAtMs, atMs] = [draft.atMs, draft.atMs + delayMs]
+  const hold = draft.tables.queues.index(queue).get(id)?.hold
   return {
     queue,
     id,
@@ -109,10 +162,10 @@ function newRecord(draft: Draft, queue: string, seq: number, [id, data, delayMs,
     group,
     policy: shared(policy),
     addedAtMs,
-    state: entryState(draft, queue, group, atMs),
+    state: hold === undefined ? entryState(draft, queue, group, atMs) : 'blocked',
     atMs,
     tries: untried,
-    hold: undefined,
+    hold,
     result: '',
   }
 }

@@ -1,4 +1,4 @@
-/** Keeps the jobs within their limits. Completed jobs give way to new ones. Pure. */
+/** Keeps the jobs within their limits. Completed and cancelled jobs give way to new ones. Pure. */
 import { SkeinError } from '../../../base/errors.js'
 import { nameKey } from '../../../model/lease.js'
 import { jobsBytesMax, jobsMax, type QueueRecord, queuesMax } from '../../../model/queue.js'
@@ -41,7 +41,7 @@ export function evict(draft: Draft, namespace: string | undefined, more: Amount)
     (['jobs', 'bytes'] as const).every(
       (unit) => tables.queues.use[unit].of(namespace) + more[unit] <= (quotaOf(tables, namespace, quotaOfUnit[unit]) ?? Infinity),
     )
-  dropCompleted(draft, namespace, reclaims(tables) ? fitsOwn : fits)
+  dropSpent(draft, namespace, reclaims(tables) ? fitsOwn : fits)
   if (!reclaims(tables) || !fitsOwn()) return
   for (const unit of ['jobs', 'bytes'] as const) evictShared(draft, namespace, unit, more[unit])
 }
@@ -49,23 +49,23 @@ export function evict(draft: Draft, namespace: string | undefined, more: Amount)
 /** The namespace with the most completed jobs, or bytes of them, gives way first. */
 function evictShared(draft: Draft, namespace: string | undefined, unit: keyof Amount, more: number): void {
   const [{ tables }, quota] = [draft, quotaOfUnit[unit]]
-  const [used, completed] = [tables.queues.use[unit], tables.queues.completed[unit]]
+  const [used, spent] = [tables.queues.use[unit], tables.queues.spent[unit]]
   const fits = (): boolean => more <= roomOf(tables, namespace, quota)
   while (!fits()) {
-    const tenant = completed.largestTenant()
+    const tenant = spent.largestTenant()
     const isOfTenants = namespace !== undefined && used.ofTenants + more > tenantsMax[quota]
-    const giver = isOfTenants || completed.of(tenant) > completed.of(undefined) ? tenant : undefined
-    const before = completed.of(giver)
-    if (giver !== undefined || !isOfTenants) dropCompleted(draft, giver, fits)
-    if (completed.of(giver) === before) return
+    const giver = isOfTenants || spent.of(tenant) > spent.of(undefined) ? tenant : undefined
+    const before = spent.of(giver)
+    if (giver !== undefined || !isOfTenants) dropSpent(draft, giver, fits)
+    if (spent.of(giver) === before) return
   }
 }
 
-function dropCompleted(draft: Draft, namespace: string | undefined, isEnough: () => boolean): void {
+function dropSpent(draft: Draft, namespace: string | undefined, isEnough: () => boolean): void {
   const { tables } = draft
   for (const record of tables.queues.allIn(namespace)) {
     const key = nameKey(record)
-    const oldest = () => (isEnough() ? undefined : tables.queues.index(key).first('completed'))
+    const oldest = () => (isEnough() ? undefined : tables.queues.index(key).firstSpent)
     if (oldest() === undefined) continue
     for (let job = oldest(); job !== undefined; job = oldest()) dropJob(draft, job)
     writeQueue(draft, key, record)
@@ -105,14 +105,12 @@ function evictQueue(draft: Draft, namespace: string | undefined): void {
   const isOwnLimit = !fitsQuota(draft.tables, namespace, 'queues', 1) || queues.use.queues.of(namespace) >= queuesMax
   if (!isOwnLimit && (namespace === undefined || queues.use.queues.ofTenants < tenantsMax.queues)) return
   const indexOf = (record: QueueRecord) => queues.index(nameKey(record))
-  const ageOf = (record: QueueRecord): number => indexOf(record).first('completed')?.atMs ?? 0
+  const ageOf = (record: QueueRecord): number => indexOf(record).firstSpent?.atMs ?? 0
   const [spent] = (isOwnLimit ? [...queues.allIn(namespace)] : [...queues.all()].filter((each) => each.namespace !== undefined))
-    .filter(
-      (each) =>
-        !each.isPaused && Object.keys(each.settings).length === 0 && indexOf(each).count('completed') === indexOf(each).size,
-    )
+    .filter((each) => !each.isPaused && Object.keys(each.settings).length === 0 && indexOf(each).spent === indexOf(each).size)
     .sort((a, b) => queues.use.queues.of(b.namespace) - queues.use.queues.of(a.namespace) || ageOf(a) - ageOf(b))
   if (spent === undefined) return
-  for (const job of indexOf(spent).slice('completed', Infinity)) dropJob(draft, job)
+  for (const state of ['completed', 'cancelled'] as const)
+    for (const job of indexOf(spent).slice(state, Infinity)) dropJob(draft, job)
   writeQueue(draft, nameKey(spent), spent)
 }

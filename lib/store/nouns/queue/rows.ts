@@ -14,9 +14,9 @@ import {
 } from '../../../model/queue.js'
 import { badMessage, boolean, bytes, integer, natural, number, oneOf, record, string } from '../../../wire/decode.js'
 import { unchanged } from '../../backup-rule.js'
-import { count, type Form, fields, list, maybe, openFields, plain, text } from '../../forms.js'
+import { count, type Form, list, maybe, openFields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { moved, shared, untried } from './job.js'
+import { moved, noLease, shared, untried } from './job.js'
 import { QueueTables, type QueueView } from './tables.js'
 
 const queueForm = openFields<QueueRecord>({
@@ -31,21 +31,21 @@ const queueForm = openFields<QueueRecord>({
   dead: count,
 })
 
-const errorForm = fields<JobError>({
+const errorForm = openFields<JobError>({
   attempt: count,
   atMs: plain(number),
   node: text,
   reason: plain(oneOf(...errorReasons)),
   message: text,
 })
-const triesForm = fields<Tries>({ attempt: count, failures: count, losses: count, errors: list(errorForm) })
-const holdForm = maybe(fields<Hold>({ lease: text, node: text, turn: text }))
+const triesForm = openFields<Tries>({ attempt: count, failures: count, losses: count, errors: list(errorForm) })
+const holdForm = maybe(openFields<Hold>({ lease: text, node: text, turn: text }))
 
 /** Written out, because a snapshot may hold a million jobs. A job that was never started has only ten fields. */
 const jobForm: Form<JobRecord> = {
   pack({ queue, id, seq, data, priority, group, policy, addedAtMs, state, atMs, tries, hold, result }) {
     const parts = [queue, id, seq, asBytes(data), priority, group, policy, addedAtMs, jobStates.indexOf(state), atMs]
-    if (tries.attempt === 0 && tries.errors.length === 0) return parts
+    if (tries.attempt === 0 && tries.errors.length === 0 && hold === undefined) return parts
     return [...parts, triesForm.pack(tries), holdForm.pack(hold), asBytes(result)]
   },
   unpack(parts, path) {
@@ -70,9 +70,10 @@ const jobForm: Form<JobRecord> = {
   },
 }
 
-/** A backup holds no leases, so an active job waits again. */
+/** A backup holds no leases, so an active job waits again. `queue.tidy` ends a revoked hold, which also frees its group. */
 function unheld(job: JobRecord): JobRecord {
-  return job.state === 'active' ? moved(job, 'waiting', job.atMs) : job
+  if (job.state === 'active') return moved(job, 'waiting', job.atMs)
+  return job.hold === undefined ? job : { ...job, hold: { ...job.hold, lease: noLease } }
 }
 
 export const queues = noun({

@@ -19,7 +19,7 @@ export class QueueTables {
   /** The active jobs of each lease, by turn. */
   readonly #held = new Map<string, { count: number; readonly turns: Map<string, Set<JobRecord>> }>()
   readonly #use = { queues: new Tally(), jobs: new Tally(), bytes: new Tally() }
-  readonly #completed = { jobs: new Tally(), bytes: new Tally() }
+  readonly #spent = { jobs: new Tally(), bytes: new Tally() }
   readonly #observers = new Set<QueueObserver>()
 
   readonly tables = {
@@ -49,8 +49,8 @@ export class QueueTables {
     return this.#use
   }
   /** The part of `use` that can give way. */
-  get completed(): Readonly<Record<'jobs' | 'bytes', TallyView>> {
-    return this.#completed
+  get spent(): Readonly<Record<'jobs' | 'bytes', TallyView>> {
+    return this.#spent
   }
   /** @param key `keyIn(namespace, name)` */
   record(key: string): QueueRecord | undefined {
@@ -96,16 +96,16 @@ export class QueueTables {
 
   #putJob(queue: string, id: string, job: JobRecord | undefined): void {
     const index = this.#indexes.get(queue) ?? new JobIndex(queue)
-    const [was, { size, sizeBytes, completedBytes }] = [index.get(id), index]
+    const [was, { size, sizeBytes, spent, spentBytes }] = [index.get(id), index]
     index.put(id, was, job)
     if (index.size === 0) this.#indexes.delete(queue)
     else if (size === 0) this.#indexes.set(queue, index)
     const namespace = queue.startsWith('\x01') ? queue.slice(1, queue.indexOf('\x01', 1)) : undefined
     this.#use.jobs.add(namespace, index.size - size)
     this.#use.bytes.add(namespace, index.sizeBytes - sizeBytes)
-    if (was?.state === 'completed' || job?.state === 'completed') {
-      this.#completed.jobs.add(namespace, Number(job?.state === 'completed') - Number(was?.state === 'completed'))
-      this.#completed.bytes.add(namespace, index.completedBytes - completedBytes)
+    if (index.spent !== spent || index.spentBytes !== spentBytes) {
+      this.#spent.jobs.add(namespace, index.spent - spent)
+      this.#spent.bytes.add(namespace, index.spentBytes - spentBytes)
     }
     if (was !== undefined) this.#hold(was, -1)
     if (job !== undefined) this.#hold(job, 1)

@@ -1,15 +1,26 @@
-/** The one operation of a worker: it ends attempts and takes the next jobs. Pure. */
+/** The operations of a worker, which ends attempts and takes the next jobs. Pure. */
 
 import { keyIn } from '../../../model/lease.js'
-import { asText, dataBytesMax, endOutcomes, type JobError, type JobRecord, type Tries } from '../../../model/queue.js'
+import {
+  asText,
+  dataBytesMax,
+  endOutcomes,
+  type Hold,
+  isRevoked,
+  type JobError,
+  type JobRecord,
+  jobControlLevel,
+  type Tries,
+} from '../../../model/queue.js'
 import { array, bytes, natural, object, oneOf, optional, type Read, string } from '../../../wire/decode.js'
 import type { Draft } from '../../draft.js'
 import { leaseOf } from '../lease/ops.js'
 import { operationInNamespace } from '../namespace/operation.js'
-import { moved, started } from './job.js'
+import { moved, started, withoutLostTurn } from './job.js'
 import { keyChanges, tryToChangeKeys } from './key-changes.js'
-import { type Counts, fail, finish, putBack, settle, withError, writeJob } from './moves.js'
+import { type Counts, complete, endRevoked, fail, putBack, settle, withError, writeJob, writeQueue } from './moves.js'
 import { nextFor, startable } from './queries.js'
+import { withStarts } from './rate.js'
 import { evict, hasRoom } from './room.js'
 
 const end = object({
@@ -18,6 +29,7 @@ const end = object({
   outcome: oneOf(...endOutcomes),
   result: optional(bytes),
   error: optional(string),
+  stack: optional(string),
   keys: optional(keyChanges),
 })
 type End = Read<typeof end>
@@ -35,40 +47,93 @@ export const workOps = {
         const job = queues.index(key).get(each.id)
         if (job?.hold?.lease === lease && job.hold.turn === each.turn) endAttempt(draft, job, each, namespace, counts)
       }
-      if (ends.length > 0) {
-        settle(draft, key, 2 * ends.length, counts)
-        evict(draft, namespace, nothing)
-      }
+      tidyAfter(draft, key, ends.length, namespace, counts)
       // A repetition may come after the store has forgotten the request's id.
-      if (queues.takenIn(lease, turn).length > 0) return
-      const hold = { lease, node, turn }
-      // The answer carries the data, so its size is bounded too.
-      for (let left = Math.min(take, startable(queues, key)), bytes = 0; left > 0 && bytes < dataBytesMax; left--) {
-        const job = nextFor(queues, key, lease)
-        if (job === undefined) return
-        bytes += job.data.length
-        writeJob(draft, moved(job, 'active', draft.atMs, started(job.tries), hold))
+      if (queues.takenIn(lease, turn).length === 0) takeJobs(draft, key, take, { lease, node, turn })
+    },
+    ({ ends }) => (ends.some(({ stack }) => stack !== undefined) ? { what: 'stack', level: jobControlLevel } : undefined),
+  ),
+  /** Completes jobs whose worker has lost its lease. The lease may not have ended here yet. After a refused commit, the job runs again. */
+  'queue.succeed': operationInNamespace(
+    { level: jobControlLevel, isAnonymous: true, fields: { queue: string, ends: array(end) } },
+    (draft, { queue, ends, namespace }) => {
+      const [key, counts] = [keyIn(namespace, queue), {}]
+      for (const each of ends) {
+        const job = draft.tables.queues.index(key).get(each.id)
+        if (job === undefined || each.outcome !== 'completed') continue
+        if (job.hold?.turn === each.turn) endAttempt(draft, job, each, namespace, counts)
+        else if (job.tries.lostTurn === each.turn) tryToComplete(draft, job, each, namespace, counts)
       }
+      tidyAfter(draft, key, ends.length, namespace, counts)
     },
   ),
 }
 
+function tidyAfter(draft: Draft, key: string, ends: number, namespace: string | undefined, counts: Counts): void {
+  if (ends === 0) return
+  settle(draft, key, 2 * ends, counts)
+  evict(draft, namespace, nothing)
+}
+
+function takeJobs(draft: Draft, key: string, take: number, hold: Hold): void {
+  const { queues } = draft.tables
+  const most = Math.min(take, startable(queues, key, draft.atMs))
+  let taken = 0
+  // The answer carries the data, so its size is bounded too.
+  for (let bytes = 0; taken < most && bytes < dataBytesMax; taken++) {
+    const job = nextFor(queues, key, hold.lease)
+    if (job === undefined) break
+    bytes += job.data.length
+    writeJob(draft, moved(job, 'active', draft.atMs, started(job.tries), hold))
+    // The group moves on, so a late success would commit out of order.
+    const lost = job.group === '' ? undefined : queues.index(key).lostIn(job.group)
+    if (lost !== undefined) writeJob(draft, moved(lost, lost.state, lost.atMs, withoutLostTurn(lost.tries)))
+  }
+  const record = queues.record(key)
+  if (taken > 0 && record?.settings.rateMax !== undefined) writeQueue(draft, key, withStarts(record, draft.atMs, taken))
+}
+
 function endAttempt(draft: Draft, job: JobRecord, end: End, namespace: string | undefined, counts: Counts): void {
-  const { outcome, result, error, keys } = end
-  const noted = (reason: JobError['reason'], message = ''): Tries => {
-    const tries = withError(draft, job, reason, message)
-    // An attempt must be able to end in a full store, so errors give way there.
-    if (hasRoom(draft.tables, namespace, nothing)) return tries
-    return { ...tries, errors: withError(draft, job, reason, message.slice(0, 60).toWellFormed()).errors.slice(-1) }
-  }
-  const refusal = outcome === 'completed' && keys !== undefined ? tryToChangeKeys(draft, keys, namespace) : undefined
-  if (outcome === 'released') putBack(draft, job, job.tries)
+  const { outcome } = end
+  if (isRevoked(job)) endRevoked(draft, job)
+  else if (outcome === 'released') putBack(draft, job, job.tries)
   else if (outcome === 'unstarted') putBack(draft, job, { ...job.tries, attempt: job.tries.attempt - 1 })
-  else if (outcome === 'final') fail(draft, job, noted('failed', error), 'final', counts)
-  else if (outcome !== 'completed') fail(draft, job, noted(outcome, error), 'retry', counts)
-  else if (refusal !== undefined) fail(draft, job, noted('commit', refusal), 'retry', counts)
+  else if (outcome === 'final') fail(draft, job, noted(draft, job, namespace, 'failed', end), 'final', counts)
+  else if (outcome !== 'completed') fail(draft, job, noted(draft, job, namespace, outcome, end), 'retry', counts)
   else {
-    counts.completed = (counts.completed ?? 0) + 1
-    finish(draft, job, 'completed', error === undefined ? job.tries : noted('result', error), result && asText(result))
+    const error = tryToComplete(draft, job, end, namespace, counts)
+    if (error !== undefined) fail(draft, job, noted(draft, job, namespace, 'commit', { error }), 'retry', counts)
   }
+}
+
+/** Returns why the commit was refused. */
+function tryToComplete(
+  draft: Draft,
+  job: JobRecord,
+  end: End,
+  namespace: string | undefined,
+  counts: Counts,
+): string | undefined {
+  const { result, error, keys } = end
+  const refusal = keys && tryToChangeKeys(draft, keys, namespace)
+  if (refusal !== undefined) return refusal
+  counts.completed = (counts.completed ?? 0) + 1
+  complete(draft, job, error === undefined ? job.tries : noted(draft, job, namespace, 'result', end), result && asText(result))
+  return undefined
+}
+
+function noted(
+  draft: Draft,
+  job: JobRecord,
+  namespace: string | undefined,
+  reason: JobError['reason'],
+  { error = '', stack }: Pick<End, 'error' | 'stack'>,
+): Tries {
+  const { tables } = draft
+  // An attempt must be able to end in a full store, so errors give way there.
+  if (!hasRoom(tables, namespace, nothing))
+    return { ...job.tries, errors: withError(draft, job, reason, error.slice(0, 60).toWellFormed()).errors.slice(-1) }
+  // Dead jobs never give way, so stacks are added only while half of the room is free, or can be freed.
+  const [used, spent] = [tables.queues.use.bytes.of(namespace), tables.queues.spent.bytes.of(namespace)]
+  return withError(draft, job, reason, error, hasRoom(tables, namespace, { jobs: 0, bytes: used - 2 * spent }) ? stack : '')
 }
