@@ -6,7 +6,7 @@
  */
 
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
-export { connect, writeBackup } from './client/index.js'
+export { writeBackup } from './client/index.js'
 export type { AccessKey, AccessKeySpec, AccessKeys, NewAccessKey } from './contract/access.js'
 export type { AuditEntry } from './contract/audit.js'
 export type { Authority, CertificateAuthority, Tokens } from './contract/authority.js'
@@ -222,6 +222,8 @@ export type { RestoreLeg, TransferKind, TransferPhase } from './model/transfer.j
 export type { VolumeBackup } from './model/volume-backup.js'
 export { type RestoredCluster, type RestoreOptions, restoreBackup } from './offline/index.js'
 export {
+  type ConnectOptions,
+  connect,
   createPeer,
   type Dashboard,
   type Metrics,

@@ -27,9 +27,10 @@ const entries = {
   cli: 'lib/cli/main.ts',
   'peer-process': 'lib/cli/demo/peer-process.ts',
   'skein-proxy': 'lib/ingress/skein-proxy.ts',
+  'skein-thread': 'lib/peer/thread/skein-thread.ts',
   janitor: 'lib/cli/demo/janitor.ts',
 }
-const programs = new Set(['cli', 'peer-process', 'skein-proxy', 'janitor'])
+const programs = new Set(['cli', 'peer-process', 'skein-proxy', 'skein-thread', 'janitor'])
 
 /**
  * CommonJS packages, and how their used parts are exported. `require` bypasses Node's module loader and saves a quarter of the

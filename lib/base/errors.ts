@@ -51,6 +51,10 @@ export interface ErrorDetail {
   ERR_SKEIN_PORT_IN_USE: { readonly address: string }
   /** Another running process holds this data directory. */
   ERR_SKEIN_DIR_IN_USE: { readonly dir: string }
+  /** A file of skein or a native module cannot be loaded, usually because a bundler left it out. The message has the remedy. */
+  ERR_SKEIN_MODULE_MISSING: { readonly module: string }
+  /** The thread of a peer or client has died, or does not answer. Start a new peer or client, or restart the process. */
+  ERR_SKEIN_THREAD_FAILED: { readonly what: 'died' | 'silent' }
   /** The data directory cannot be created, read or written. */
   ERR_SKEIN_DIR_UNUSABLE: { readonly dir: string }
   /** The data directory, or the other end of a link, belongs to another cluster. */

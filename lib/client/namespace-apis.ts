@@ -14,6 +14,7 @@ export interface ApiWorld extends HolderWorld {
   readonly logger: Logger
   /** Undefined for a client. */
   readonly machines?: OwnMachines
+  readonly refusesMachines?: boolean
 }
 
 interface Made {
@@ -26,6 +27,14 @@ const names = new WeakMap<Cluster, string>()
 /** The name with which `cluster.namespace()` gave this object. Undefined for a peer or client itself. */
 export function namespaceOfApi(api: Cluster): string | undefined {
   return names.get(api)
+}
+
+export function worldIn(namespace: string, world: ApiWorld): ApiWorld {
+  const detour = () => {
+    const other = world.detour?.()
+    return other && callerIn(namespace, other)
+  }
+  return { ...world, namespace, caller: callerIn(namespace, world.caller), detour }
 }
 
 /**
@@ -60,13 +69,9 @@ export class NamespaceApis {
   }
 
   #make(name: string): Cluster & Replication {
-    const { clock, logger, detour, machines } = this.#world
-    const caller = callerIn(name, this.#world.caller)
-    const detourIn = () => {
-      const other = detour?.()
-      return other && callerIn(name, other)
-    }
-    const coordinator = new Coordinator({ ...this.#world, caller, ...(detour && { detour: detourIn }) })
+    const world = worldIn(name, this.#world)
+    const { caller, clock, logger, machines, refusesMachines } = world
+    const coordinator = new Coordinator(world)
     if (this.#isStopped) void coordinator.stop()
     const cluster = clusterOver(caller, clock, (head) => coordinator.processLease(head), logger)
     const onLost: KV['onLost'] = (listener) => {
@@ -79,7 +84,7 @@ export class NamespaceApis {
       ...cluster,
       kv: { ...cluster.kv, onLost },
       ...coordinator.api,
-      ...replicationOver({ caller, clock, own: machines, namespace: name }, logger),
+      ...replicationOver({ caller, clock, own: machines, refusesMachines, namespace: name }, logger),
       namespace: this.get,
     }
     const made: Made = { api, coordinator }

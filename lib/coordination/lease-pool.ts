@@ -1,22 +1,15 @@
 /** The leases of one process. Claims with the same lease time share a lease, which opens on first use and closes when idle. */
 import { setMaxListeners } from 'node:events'
-import { isSkeinError, SkeinError } from '../base/errors.js'
-import { makeId } from '../base/ids.js'
 import { Turnstile } from '../base/turnstile.js'
-import { HeldLease, type Shared, trustedPart } from './held-lease.js'
+import { HeldLease, type Shared } from './held-lease.js'
+import { openLease } from './renewer.js'
+import type { LeaseTerms } from './upkeep.js'
 import type { HolderWorld } from './world.js'
 
-export interface LeaseTerms {
-  readonly ttlMs: number
-  /** True for a default. The leader lengthens it if the cluster's elections are slow. */
-  readonly mayExtend: boolean
-}
+export type { LeaseTerms }
 
 /** Reopening costs two log entries, and keeping a lease costs a renewal every few seconds. */
 const idleMs = 15_000
-const openDeadlineMs = 10_000
-/** An election can make one attempt outlast a short lease. If that keeps happening, the cluster is too slow for the lease. */
-const opensMax = 3
 /** Writes of claims in flight. More would add no throughput, and twice this number must stay below a link's limit on calls. */
 const writesAtOnce = 256
 
@@ -32,7 +25,6 @@ export class LeasePool {
   readonly #open = new Set<HeldLease>()
   readonly #closed = new AbortController()
   readonly #shared: Shared = {
-    stopping: this.#closed.signal,
     asks: new Turnstile(writesAtOnce),
     others: new Turnstile(writesAtOnce),
   }
@@ -65,7 +57,7 @@ export class LeasePool {
   }
 
   connectionBroke(): void {
-    for (const lease of this.#open) void lease.connectionBroke()
+    for (const lease of this.#open) lease.connectionBroke()
   }
 
   async close(reason: Error): Promise<void> {
@@ -82,20 +74,9 @@ export class LeasePool {
   }
 
   async #openLease(terms: LeaseTerms): Promise<HeldLease> {
-    const { caller, clock, random } = this.#world
-    for (let opens = 0; opens < opensMax; opens++) {
-      const [sentMs, { node, epoch }] = [clock.now(), this.#world.self()]
-      const params = { ...terms, nonce: makeId(random), node, ...(epoch !== undefined && { epoch }) }
-      const head = { requestId: makeId(random), deadlineMs: openDeadlineMs, ...(epoch !== undefined && { by: node }) }
-      try {
-        const answer = await caller.call('leases.open', params, head)
-        if (clock.now() - sentMs < trustedPart * answer.ttlMs) return new HeldLease(this.#world, answer, sentMs, this.#shared)
-      } catch (error) {
-        if (!isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) throw error
-      }
-    }
-    const words = `the cluster takes longer to answer than a lease of ${terms.ttlMs} ms lasts; raise leaseMs`
-    throw new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: terms.ttlMs })
+    const world = this.#world
+    const upkeep = await (world.openLease?.(terms, world.namespace) ?? openLease(world, terms, this.#closed.signal))
+    return new HeldLease(world, upkeep, this.#shared)
   }
 
   #keep(key: string, entry: Entry, lease: HeldLease): HeldLease {

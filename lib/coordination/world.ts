@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
 import type { ControlCaller } from '../contract/control.js'
+import type { LeaseTerms, Upkeep } from './upkeep.js'
 
 /** What leases need from the peer or client that holds them. */
 export interface HolderWorld {
@@ -13,6 +14,12 @@ export interface HolderWorld {
   self(): { readonly node: string; readonly epoch?: number }
   /** The id of the task that this process is, if any. */
   readonly task?: string | undefined
+  /** The namespace that `caller` acts in, if the app chose one. */
+  readonly namespace?: string
+  /** Opens a lease that a thread keeps. Without this, leases are renewed on the caller's event loop. */
+  openLease?(terms: LeaseTerms, namespace: string | undefined): Promise<Upkeep>
+  /** True within that thread. */
+  readonly isInThread?: boolean
   /** True on a manager. */
   mayLead?(): boolean
   /** A second route to the leader, through another manager. */

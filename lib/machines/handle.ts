@@ -19,6 +19,8 @@ export interface HandleWorld {
   readonly clock: Clock
   /** Undefined for a client. */
   readonly own?: OwnMachines | undefined
+  /** True for a peer that runs in a thread. */
+  readonly refusesMachines?: boolean | undefined
   /** The namespace that `caller` acts in, which selects this peer's copy. Default: `default`. */
   readonly namespace?: string
 }

@@ -10,6 +10,9 @@ import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js
 import { versionWarner } from './codec-version.js'
 import { type HandleWorld, handleOf, keyOf, refuseIfStopped } from './handle.js'
 
+export const noThreadWords =
+  "a state machine shares the app's memory, so it cannot run with thread: true; leave thread out on this peer"
+
 export function replicationOver(world: HandleWorld, logger: Logger): Replication {
   const { caller, own } = world
   const warnOfVersion = own?.warnOfVersion ?? versionWarner(logger)
@@ -21,6 +24,7 @@ export function replicationOver(world: HandleWorld, logger: Logger): Replication
       refuseIfStopped(world, name)
       warnOfVersion(name, codec)
       if (isWhole(machine)) {
+        if (world.refusesMachines) throw invalidOption('machine', `replicate ${name}: ${noThreadWords}`, undefined)
         const whole = checkMachine(`replicate ${name}`, machine)
         if (world.namespace === allNamespaces)
           throw invalidOption('namespace', `replicate ${name}: name one namespace`, allNamespaces)

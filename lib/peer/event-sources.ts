@@ -54,7 +54,7 @@ export class EventSources {
   /** Samples the event loop only while the app listens for stalls. */
   listenersChanged(): void {
     if (this.#unobserve !== undefined && this.#world.events.listenerCount('stall') > 0) {
-      this.#stopSampling ??= this.#sample()
+      this.#stopSampling ??= sampleStalls(this.#world.clock, this.#world.events)
       return
     }
     this.#stopSampling?.()
@@ -89,14 +89,14 @@ export class EventSources {
     else if (!this.#present.delete(node)) return
     this.#world.events.tell('member', { node, state })
   }
+}
 
-  #sample(): () => void {
-    const { clock, events } = this.#world
-    let lastMs = clock.now()
-    return clock.every(sampleMs, () => {
-      const blockedMs = Math.round(clock.now() - lastMs - sampleMs)
-      lastMs = clock.now()
-      if (blockedMs >= stallMs) events.tell('stall', { blockedMs })
-    })
-  }
+/** Reports the stalls of the caller's event loop. Returns a function that ends the sampling. */
+export function sampleStalls(clock: Clock, events: AppEvents): () => void {
+  let lastMs = clock.now()
+  return clock.every(sampleMs, () => {
+    const blockedMs = Math.round(clock.now() - lastMs - sampleMs)
+    lastMs = clock.now()
+    if (blockedMs >= stallMs) events.tell('stall', { blockedMs })
+  })
 }

@@ -4,6 +4,7 @@
  * May import: everything below it. Must never know: the command line.
  * @module
  */
+export { type ConnectOptions, connect } from './connect.js'
 export type { PeerOptions } from './options.js'
 export { createPeer, createPeerOver } from './peer.js'
 export { type ServedDashboard, serveDashboard } from './serve-dashboard.js'

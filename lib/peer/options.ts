@@ -20,8 +20,9 @@ import type { AcmeOptions, HttpPorts } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
 import { mapOf, nearest, wholeNumber } from '../model/validate.js'
 import { nowhere } from './address/listen.js'
+import type { ThreadOptions } from './thread-options.js'
 
-export interface PeerOptions {
+export interface PeerOptions extends ThreadOptions {
   /** The directory for votes, log and keys. If omitted, state is kept in memory (tests, disposable workers). */
   readonly dir?: string | undefined
   /**
@@ -80,8 +81,11 @@ export interface PeerOptions {
    * a voter that is silent for 30 election timeouts. Give every manager the same value. Default: every manager votes.
    */
   readonly managers?: number | undefined
-  /** Default: the process driver, and inline with no functions. */
-  readonly drivers?: readonly RuntimeDriver[] | undefined
+  /**
+   * A list, or the URL or absolute path of a module whose default export is that list. `thread` needs the module.
+   * Default: the process driver, and inline with no functions.
+   */
+  readonly drivers?: readonly RuntimeDriver[] | URL | string | undefined
   /**
    * The app's state machines by name. Give them to every peer that is or may become a manager. An object serves `default`, and a
    * function makes one for each namespace. See docs/guides/state-machines.md.
@@ -185,6 +189,8 @@ const schema = v.strictObject({
   availability: v.optional(v.picklist(['active', 'pause', 'drain'])),
   managers: v.optional(whole(1, 15)),
   machines: v.optional(v.unknown()),
+  thread: v.optional(v.unknown()),
+  hangMs: v.optional(v.unknown()),
   keepTasks: v.optional(v.boolean()),
   logs: v.optional(
     v.strictObject({
@@ -272,7 +278,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
   }
   // Resolve the path now, because the app may change its working directory.
   const dir = options.dir === undefined ? undefined : resolve(options.dir)
-  const drivers = options.drivers ?? defaultDrivers(dir)
+  const drivers = result.output.drivers ?? defaultDrivers(dir)
   const twice = drivers.find(({ name }, at) => drivers.findIndex((other) => other.name === name) !== at)
   if (twice !== undefined) {
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `drivers: two are named ${twice.name}; give each its own name`, {

@@ -2,25 +2,22 @@ import { hostname } from 'node:os'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
+import { AppSide, type Holders } from '../client/app-side.js'
 import { clusterOver } from '../client/cluster.js'
-import { CallQueue } from '../client/connection/call-queue.js'
 import { LinkCaller } from '../client/connection/link-caller.js'
 import { ManagerChoice, managersOf } from '../client/connection/manager-choice.js'
-import { PutGatherer } from '../client/connection/put-gatherer.js'
-import { type ApiWorld, NamespaceApis } from '../client/namespace-apis.js'
-import type { Call } from '../contract/call.js'
+import type { ApiWorld } from '../client/namespace-apis.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { ControlCaller } from '../contract/control.js'
-import type { Replication } from '../contract/machines.js'
 import type { Endpoints } from '../contract/networks.js'
 import type { ManagerAddress } from '../contract/peers/session.js'
 import type { Status } from '../contract/status.js'
-import { Coordinator } from '../coordination/index.js'
-import { replicationOver } from '../machines/index.js'
 import { Gate } from '../manager/control/gate.js'
 import type { NodeRole } from '../model/node.js'
 import { AppEvents, warnIfUnknown } from './app-events.js'
+import { ClusterMembers } from './cluster-members.js'
 import { OwnDirectory } from './directory/data-directory.js'
+import { isModule, loadDrivers } from './driver-module.js'
 import { EventSources } from './event-sources.js'
 import { applyRestartOptions } from './joining/restart-options.js'
 import { StartupWatch } from './joining/startup-watch.js'
@@ -38,6 +35,7 @@ import { handOverEarly } from './stopping/hand-over-early.js'
 import { checkLeave, notRemoved, removeOwnNode } from './stopping/leave.js'
 import { checkLeaveOptions, checkStop, type LeaveOptions, type StopOptions } from './stopping/stop-options.js'
 import { Undraining } from './stopping/undo-drain.js'
+import { hangMsOf } from './thread-options.js'
 import type { Metrics, Peer, PeerEvents, PeerNetwork } from './types.js'
 import { WebServers } from './web-servers.js'
 import { enterCluster, loadIdentity, startKeyWork, startSeedKeeper, verifyCluster } from './wiring/identity.js'
@@ -68,12 +66,28 @@ import { settleRole, startAgent, startControlFileEarly, startRoles } from './wir
  * process.once('SIGTERM', () => peer.stop())
  */
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
-  return await createPeerOver({}, options)
+  const hangMs = hangMsOf(options)
+  if (hangMs === undefined) return await createPeerOver({}, options)
+  const { createPeerInThread } = await import('./thread/threaded-peer.js')
+  return await createPeerInThread(options, hangMs)
+}
+
+/** The app, as a peer in a thread sees it. @internal */
+export interface RemoteApp {
+  attach(world: ApiWorld, state: PeerState): Holders
+  /** Undefined unless the app hangs. */
+  whyHung(): string | undefined
 }
 
 /** Like `createPeer`, over a custom network. Tests and the demo use it to inject faults. @throws as `createPeer` */
 export async function createPeerOver(network: PeerNetwork, options: PeerOptions): Promise<Peer> {
-  const peer = new RunningPeer(network, resolvePeerOptions(options, hostname(), systemRandom))
+  return await startPeer(network, options)
+}
+
+/** @internal */
+export async function startPeer(network: PeerNetwork, given: PeerOptions, remote?: RemoteApp): Promise<Peer> {
+  const options = isModule(given?.drivers) ? { ...given, drivers: await loadDrivers(given.drivers) } : given
+  const peer = new RunningPeer(network, resolvePeerOptions(options, hostname(), systemRandom), remote)
   try {
     await peer.start()
   } catch (error) {
@@ -83,7 +97,7 @@ export async function createPeerOver(network: PeerNetwork, options: PeerOptions)
   return peer
 }
 
-class RunningPeer implements Peer {
+class RunningPeer extends ClusterMembers implements Peer {
   readonly #state: PeerState
   readonly #events = new AppEvents()
   /** Aborts during a stop, once too few managers remain to commit anything. */
@@ -100,11 +114,9 @@ class RunningPeer implements Peer {
       managers: () => this.#state.managerAddresses(),
     }),
   )
-  readonly #api: ReturnType<typeof clusterOver>
-  readonly #coordinator: Coordinator
-  readonly #namespaces: NamespaceApis
-  readonly #replication: Replication
-  /** Calls made as this node, to drain it and undo the drain. On a manager, calls through `#api` count as an operator's. */
+  readonly #app: AppSide
+  readonly #holders: Holders
+  /** Calls made as this node, to drain it and undo the drain. On a manager, calls through `#app` count as an operator's. */
   readonly #nodesAsSelf: Cluster['nodes']
   /** The error that made the peer stop by itself. */
   failure: unknown
@@ -120,16 +132,17 @@ class RunningPeer implements Peer {
   #leaving: { obstacle: unknown } | undefined
   #undraining: Undraining | undefined
 
-  constructor(network: PeerNetwork, options: ResolvedPeerOptions) {
+  constructor(network: PeerNetwork, options: ResolvedPeerOptions, remote: RemoteApp | undefined) {
+    super(() => this.#app)
     this.#state = new PeerState(network, options)
     const [clock, random, stopping, choice] = [this.#state.clock, systemRandom, this.#state.stopping.signal, this.#choice]
     const relay = new LinkCaller({ clock, random, stopping, choice })
     const own = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
     this.#gate = new Gate({ server: () => this.#state.manager?.control, relay, own })
     this.#caller = this.#gate.callerAs(() => ({ node: this.id, role: this.#state.usableManager ? 'manager' : this.role }))
-    const caller = new CallQueue(new PutGatherer(this.#caller, clock), clock)
-    const holder: ApiWorld = {
-      caller,
+    const world: ApiWorld = {
+      caller: this.#caller,
+      machines: this.#state.machines,
       clock,
       random,
       logger: options.logger,
@@ -139,12 +152,10 @@ class RunningPeer implements Peer {
       detour: () => (this.#state.usableManager === undefined ? undefined : relay),
       isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), this.#state.triage),
     }
-    this.#coordinator = new Coordinator(holder)
-    this.#namespaces = new NamespaceApis({ ...holder, machines: this.#state.machines })
-    this.#api = clusterOver(caller, this.#state.clock, (head) => this.#coordinator.processLease(head), options.logger)
-    this.#replication = replicationOver({ caller, clock, own: this.#state.machines }, options.logger)
+    this.#app = new AppSide(world)
+    this.#holders = remote?.attach(world, this.#state) ?? this.#app
     this.#nodesAsSelf = clusterOver(
-      inNameOf(() => this.id, caller),
+      inNameOf(() => this.id, this.#caller),
       this.#state.clock,
     ).nodes
     const isStopping = (): boolean => this.#stopped !== undefined
@@ -155,6 +166,7 @@ class RunningPeer implements Peer {
       manager: () => this.#state.manager,
       ingress: () => this.#state.ingress,
       isStopping,
+      whyHung: () => remote?.whyHung(),
     })
     this.#parts = new Parts(this.#listParts(), options.logger)
   }
@@ -183,7 +195,7 @@ class RunningPeer implements Peer {
       { name: 'machines', stop: () => state.machines.stop() },
       {
         name: 'manager',
-        start: () => startRoles(state, this.#coordinator, this.#events),
+        start: () => startRoles(state, this.#holders, this.#events),
         stop: () => this.#stopRole(),
       },
       { name: 'leave notice', stop: () => this.#announceLeave() },
@@ -221,60 +233,6 @@ class RunningPeer implements Peer {
     return (this.#keepsContainers ?? true) && !isSkeinError(this.failure, 'ERR_SKEIN_REMOVED')
   }
 
-  get services() {
-    return this.#api.services
-  }
-  get stacks() {
-    return this.#api.stacks
-  }
-  get waitFor() {
-    return this.#api.waitFor
-  }
-  get level() {
-    return this.#api.level
-  }
-  get doctor() {
-    return this.#api.doctor
-  }
-  get tasks() {
-    return this.#api.tasks
-  }
-  get nodes() {
-    return this.#api.nodes
-  }
-  get secrets() {
-    return this.#api.secrets
-  }
-  get configs() {
-    return this.#api.configs
-  }
-  get images() {
-    return this.#api.images
-  }
-  get blobs() {
-    return this.#api.blobs
-  }
-  get registries() {
-    return this.#api.registries
-  }
-  get volumes() {
-    return this.#api.volumes
-  }
-  get usage() {
-    return this.#api.usage
-  }
-  get access() {
-    return this.#api.access
-  }
-  get namespaces() {
-    return this.#api.namespaces
-  }
-  get namespace() {
-    return this.#namespaces.get
-  }
-  get networks() {
-    return this.#api.networks
-  }
   get endpoints(): Endpoints {
     return this.#state.theGossip().endpoints
   }
@@ -283,81 +241,6 @@ class RunningPeer implements Peer {
   }
   get monitoring() {
     return this.#web.monitoring
-  }
-  get why() {
-    return this.#api.why
-  }
-  get jobs() {
-    return this.#api.jobs
-  }
-  get queues() {
-    return this.#api.queues
-  }
-  get kv() {
-    return this.#api.kv
-  }
-  get broadcast() {
-    return this.#api.broadcast
-  }
-  get subscribe() {
-    return this.#api.subscribe
-  }
-  get audit() {
-    return this.#api.audit
-  }
-  get events() {
-    return this.#api.events
-  }
-  get locks() {
-    return this.#coordinator.api.locks
-  }
-  get duties() {
-    return this.#coordinator.api.duties
-  }
-  get singleton() {
-    return this.#coordinator.api.singleton
-  }
-  get cron() {
-    return this.#coordinator.api.cron
-  }
-  get onLeader() {
-    return this.#coordinator.onLeader
-  }
-  get replicate() {
-    return this.#replication.replicate
-  }
-  get machines() {
-    return this.#replication.machines
-  }
-  get watch() {
-    return this.#api.watch
-  }
-  get follow() {
-    return this.#api.follow
-  }
-  get tokens() {
-    return this.#api.tokens
-  }
-  get certificates() {
-    return this.#api.certificates
-  }
-  get ca() {
-    return this.#api.ca
-  }
-  get backup() {
-    return this.#api.backup
-  }
-  get webhook() {
-    return this.#api.webhook
-  }
-  get problems() {
-    return this.#api.problems
-  }
-  get clusterStatus() {
-    return this.#api.clusterStatus
-  }
-  invite(role: NodeRole, o?: Call): Promise<string> {
-    return this.#api.invite(role, o)
   }
 
   get id(): string {
@@ -445,8 +328,7 @@ class RunningPeer implements Peer {
     startupWatch.watch(this.#state.thePool())
     this.#state.startupWatch = startupWatch
     this.#state.thePool().observe((event) => {
-      if (event.type === 'down' && managers().some(({ node }) => node === event.node))
-        this.#coordinator.managerLost(this.#namespaces.coordinators())
+      if (event.type === 'down' && managers().some(({ node }) => node === event.node)) this.#holders.managerLost()
     })
     void startupWatch.over.then((error) => (this.#state.usableSinceMs === undefined ? undefined : this.#fail(error)))
     // If a handler throws unexpectedly the link pool stops, and the peer has to stop with it.
@@ -457,7 +339,7 @@ class RunningPeer implements Peer {
 
   async #applyRestartOptions(): Promise<void> {
     if (this.#state.stored === undefined || this.#state.stored.joining === true) return
-    await applyRestartOptions(this.id, this.#state.options, this.#api.nodes, this.#state.options.logger)
+    await applyRestartOptions(this.id, this.#state.options, this.nodes, this.#state.options.logger)
   }
 
   async #undrain(): Promise<void> {
@@ -562,7 +444,7 @@ class RunningPeer implements Peer {
 
   async #stop(drain: boolean, timeoutMs: number, failure: unknown): Promise<void> {
     const untilMs = this.#state.clock.now() + timeoutMs
-    for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) void each.finishJobs(timeoutMs)
+    this.#holders.finishJobs(timeoutMs)
     await this.#undraining?.stop()
     const { signal: deserted } = this.#deserted
     const unfollow = this.#followDesertion()
@@ -582,10 +464,10 @@ class RunningPeer implements Peer {
     if (this.#isUnableToWrite) await this.#state.ingress?.keepProxy()
     this.#state.ingress?.announceStop(Math.max(0, untilMs - this.#state.clock.now()))
     // Locks and duties are handed over first, while this peer can still make calls.
-    await Promise.all([this.#coordinator.stop(deserted), this.#namespaces.stop(deserted)])
+    await this.#holders.stop(deserted)
     if (failure === undefined) await this.#state.usableManager?.machines.close(deserted)
     this.#state.agent?.announceStop()
-    if (failure === undefined && this.#coordinator.hasLeaderWork)
+    if (failure === undefined && this.#holders.hasLeaderWork)
       await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, deserted)
     this.#state.stopping.abort()
     if (this.#onAbort !== undefined) this.#state.options.signal?.removeEventListener('abort', this.#onAbort)

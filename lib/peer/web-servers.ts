@@ -20,6 +20,7 @@ interface WebWorld {
   manager(): Manager | undefined
   ingress(): Ingress | undefined
   isStopping(): boolean
+  whyHung(): string | undefined
 }
 
 export class WebServers {
@@ -74,16 +75,17 @@ export class WebServers {
     const { options, peer, manager, isStopping } = this.#world
     if (options.monitoring === undefined) return
     const { serveMonitoring } = await import('../web/monitoring/server.js')
+    const hang = (): string[] => [this.#world.whyHung() ?? []].flat()
     this.#monitoring = await serveMonitoring(options.monitoring.listen, {
       metrics: () => this.#metrics(),
-      whyNotLive: () => (peer.live() ? [] : [messageOf(peer.failure ?? 'the peer has stopped')]),
+      whyNotLive: () => (peer.live() ? hang() : [messageOf(peer.failure ?? 'the peer has stopped')]),
       whyNotServing: () => this.#whyNotServing(),
       whyNotReady: () =>
         whyNotReady({
           phase: isStopping() ? 'stopping' : this.#hasStarted ? 'running' : 'starting',
           isInContact: peer.ready(),
           status: this.#hasStarted ? peer.status() : manager()?.status(),
-        }),
+        }).concat(hang()),
     })
   }
 

@@ -2,10 +2,10 @@
 import { whenAborted } from '../base/abort.js'
 import { SkeinError } from '../base/errors.js'
 import { awaitedIdsMax, type JobEnding } from '../contract/queues.js'
+import { follow } from '../coordination/follow.js'
 import type { Holder } from '../coordination/holder.js'
 import { unpackData } from '../wire/job-data.js'
 import { soon } from './batch.js'
-import { follow } from './follow.js'
 
 interface Wait {
   resolve(result: unknown): void

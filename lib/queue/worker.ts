@@ -1,5 +1,5 @@
 /** Keeps a worker under a lease and connected to the leader, and stops it gracefully. */
-import { abortable, whenAborted } from '../base/abort.js'
+import { abortable } from '../base/abort.js'
 import { backoffMs } from '../base/backoff.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { pause, settlesWithin } from '../base/pause.js'
@@ -10,7 +10,6 @@ import { reportLateSuccess } from '../coordination/late-success.js'
 import type { LeaseTerms } from '../coordination/lease-pool.js'
 import { type AttemptWorld, graceMs, newScope } from './attempt.js'
 import { Failures, type FailureWorld } from './failures.js'
-import { follow } from './follow.js'
 import { type End, Shift, type ShiftWorld } from './shift.js'
 
 export interface WorkerTerms extends Pick<AttemptWorld, 'queue' | 'handler'>, Pick<FailureWorld, 'onFailed'> {
@@ -112,15 +111,7 @@ export class Worker {
     // A cluster below level 6 refuses this, and then takes the worker for idle.
     if (world.task !== undefined) lease.call('leases.setTask', { lease: lease.id, task: world.task }).catch(() => undefined)
     try {
-      while (lease.isLive() && !done.signal.aborted) {
-        // The lease's renewals notice a new leader long before this stream has been silent for its limit.
-        const over = new AbortController()
-        const undo = [lease.signal, lease.following, done.signal].map((each) => whenAborted(each, () => over.abort()))
-        const open = (signal: AbortSignal) => world.caller.stream('queues.follow', request, signal)
-        await follow(world, over.signal, open, (notice) => shift.receive(notice)).finally(() => {
-          for (const each of undo) each()
-        })
-      }
+      await lease.follow('queues.follow', request, done.signal, (notice) => shift.receive(notice))
       if (!this.#stopping.signal.aborted)
         this.#warn('lease', undefined, `its jobs are aborted: ${messageOf(lease.signal.reason)}`)
     } finally {

@@ -73,7 +73,10 @@ export class LevelStorage implements Storage {
     if (!names.includes('CURRENT') && names.some((name) => /\.(ldb|sst|log)$/.test(name)))
       throw corrupt(dir, 'CURRENT is missing')
     // Load lazily, so that in-memory peers and clients start without the native module.
-    const { ClassicLevel } = await import('classic-level')
+    const { ClassicLevel } = await import('classic-level').catch((cause: unknown) => {
+      const words = `dir needs the native module of classic-level, which cannot be loaded. Install it for this platform, and keep it out of a bundle, as with esbuild's --external:classic-level (${messageOf(cause).split('\n')[0]})`
+      throw new SkeinError('ERR_SKEIN_MODULE_MISSING', words, { module: 'classic-level' }, { cause })
+    })
     const level: Bytes = new ClassicLevel(dir, { keyEncoding: 'view', valueEncoding: 'view' })
     try {
       await level.open()

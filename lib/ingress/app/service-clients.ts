@@ -22,6 +22,8 @@ export interface ClientsWorld {
   readonly random: Random
   /** The endpoints that gossip has brought. They include announced apps, and services that declare no ports. */
   listed(service: string): readonly Endpoint[]
+  /** Brings a copy of the catalog up to date before it is read. */
+  refresh?(): void
   silentNodes(): ReadonlySet<string>
   openGateway(): Promise<Gateway>
   countRequests(byTask: ReadonlyMap<string, number>): void
@@ -84,7 +86,8 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
   #routeOf(name: string): CatalogService | undefined {
     if (typeof name !== 'string' || name === '')
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'service: expected the name or id of a service', { option: 'service' })
-    const { catalog, silentNodes } = this.#world
+    const { catalog, silentNodes, refresh } = this.#world
+    refresh?.()
     this.#balancer.silentNodes = silentNodes()
     const service = catalog.named(name) ?? catalog.service(name)
     return service?.namespace === undefined ? service : undefined

@@ -431,7 +431,7 @@ export class Ingress implements TaskTraffic {
         }
       },
       warn: (fields, message) => this.#world.options.logger.warn(fields, message),
-      taskLeft: (task) => this.names.clients.pool.leave(task),
+      taskLeft: (task) => this.names.taskLeft(task),
       wake: (service) => this.#world.wake(service),
       storeAccessRecords: (records) => this.#accessLogs.append(records),
       reportTraffic: (pid, byId) => this.traffic.take(pid, byId, this.#world.clock.now()),

@@ -23,6 +23,9 @@ const earlierPeer = 'earlier peer'
 
 export class NodeNames implements TaskNames {
   readonly clients: ServiceClients
+  readonly clientsWorld: ClientsWorld
+  /** Closes the app's connections to a task. A peer in a thread replaces this. */
+  taskLeft = (task: string): void => this.clients.pool.leave(task)
   readonly #world: NamesWorld
   readonly #addresses: LocalAddresses
   readonly #containers = new Map<string, NamedContainer>()
@@ -33,7 +36,7 @@ export class NodeNames implements TaskNames {
   constructor(world: NamesWorld) {
     this.#world = world
     this.#addresses = new LocalAddresses(world)
-    this.clients = new ServiceClients({
+    this.clientsWorld = {
       ...world,
       openGateway: () => world.call('openGateway'),
       countRequests: (byTask) => void world.call('countRequests', byTask).catch(() => undefined), // the peer stops
@@ -42,7 +45,8 @@ export class NodeNames implements TaskNames {
         await world.call('setAddresses', this.#addresses.all())
         return port
       },
-    })
+    }
+    this.clients = new ServiceClients(this.clientsWorld)
   }
 
   /** A node that has run containers keeps its proxy. Otherwise each job and each new service would wait for a process to start. */

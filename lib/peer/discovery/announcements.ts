@@ -26,6 +26,7 @@ export class Announcements {
   readonly #byNode = new Map<string, readonly Endpoint[]>()
   readonly #observers = new Set<() => void>()
   #own: ReadonlyMap<string, Addresses> = new Map()
+  #isWithheld = false
   #source: { readonly self: string; readonly members: Members } | undefined
 
   /** Follows the members until `stopping` aborts. */
@@ -54,6 +55,12 @@ export class Announcements {
     return { [Symbol.dispose]: () => this.#publish(new Map([...this.#own].filter(([, each]) => each !== addresses))) }
   }
 
+  /** While this is true, no peer lists this app's servers. */
+  set isWithheld(isWithheld: boolean) {
+    this.#isWithheld = isWithheld
+    this.#publish(this.#own)
+  }
+
   list({ service, network = defaultNetwork.name }: EndpointFilter): readonly Endpoint[] {
     if (network !== defaultNetwork.name) return []
     return [...this.#byNode.values()].flat().filter(({ serviceName }) => service === undefined || service === serviceName)
@@ -78,7 +85,7 @@ export class Announcements {
       throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'announcements', size: meta.length, limit: metaBytesMax })
     }
     this.#own = own
-    this.#source.members.setMeta(meta)
+    this.#source.members.setMeta(this.#isWithheld ? new Uint8Array() : meta)
     this.#read(this.#source.self)
   }
 

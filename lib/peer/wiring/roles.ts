@@ -6,8 +6,8 @@ import { TaskFolders } from '../../agent/task-folders.js'
 import { deferred } from '../../base/deferred.js'
 import { systemRandom } from '../../base/system.js'
 import { taskBlobs } from '../../blobs/index.js'
+import type { Holders } from '../../client/app-side.js'
 import type { ControlCaller } from '../../contract/control.js'
-import type { Coordinator } from '../../coordination/index.js'
 import { driverDirOf } from '../../drivers/driver-dir.js'
 import type { AppEvents } from '../app-events.js'
 import { forgetManagersData } from '../directory/remove-manager-data.js'
@@ -26,7 +26,7 @@ import { SessionFinder } from '../session/session-finder.js'
 import { type PeerState, started } from './peer-state.js'
 import { startMeter, usageSources } from './usage.js'
 
-export async function startRoles(peer: PeerState, coordinator: Coordinator, events: AppEvents): Promise<void> {
+export async function startRoles(peer: PeerState, holders: Holders, events: AppEvents): Promise<void> {
   const [gossip, membership] = [peer.theGossip(), started(peer.membership, 'membership')]
   const [pool, own, startupWatch] = [peer.thePool(), peer.ownKeys(), peer.startupWatch as StartupWatch]
   const [dir, storage, { logger }] = [peer.dir, peer.theDirectory().storage, peer.options]
@@ -57,7 +57,7 @@ export async function startRoles(peer: PeerState, coordinator: Coordinator, even
         learn: (news) => peer.keyWork?.learn(news),
         levelIs: (level) => peer.identity.levelIs(level),
         leaderChanged: (leader, term) => {
-          coordinator.leadsIn(leader === peer.id ? term : undefined)
+          holders.leadsIn(leader === peer.id ? term : undefined)
           events.leaderChanged(leader, term)
         },
         unheard: () => peer.keyWork?.renew(),

@@ -4,7 +4,7 @@ import { backoffMs } from '../base/backoff.js'
 import { pause } from '../base/pause.js'
 import { retryClassOf } from '../base/retry.js'
 import { queueMarkMs } from '../contract/queues.js'
-import type { HolderWorld } from '../coordination/world.js'
+import type { HolderWorld } from './world.js'
 
 /** A stream through a paused manager stays open, but delivers not even marks. */
 const silenceMs = 2.5 * queueMarkMs

@@ -1,0 +1,33 @@
+/** The option `drivers` as the URL of a module, which is the only way for drivers into a thread. */
+import { isAbsolute } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { messageOf, SkeinError } from '../base/errors.js'
+import type { RuntimeDriver } from '../drivers/driver.js'
+
+export const driverModuleWords =
+  "expected the URL of a module whose default export is the list of drivers, such as new URL('./drivers.mjs', import.meta.url)"
+
+export function isModule(drivers: unknown): drivers is URL | string {
+  return typeof drivers === 'string' || drivers instanceof URL
+}
+
+/** The caller validates the list's items. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export async function loadDrivers(module: URL | string): Promise<readonly RuntimeDriver[]> {
+  const got = String(module)
+  const refusal = (words: string, cause?: unknown): SkeinError =>
+    new SkeinError(
+      'ERR_SKEIN_INVALID_OPTION',
+      `drivers: ${got} ${words}; ${driverModuleWords}`,
+      { option: 'drivers', got },
+      { cause },
+    )
+  const url = isAbsolute(got) ? pathToFileURL(got).href : got
+  if (!URL.canParse(url)) throw refusal('is neither a URL nor an absolute path')
+  const loaded = await import(url).catch((cause: unknown) => {
+    throw refusal(`cannot be loaded: ${messageOf(cause)}`, cause)
+  })
+  // TypeScript compiles a default export to a property of CommonJS's exports.
+  const drivers: unknown = loaded.default?.default ?? loaded.default
+  if (!Array.isArray(drivers)) throw refusal('exports no list')
+  return drivers
+}

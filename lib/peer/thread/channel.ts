@@ -1,0 +1,106 @@
+/** Calls in both directions between the app and its thread. The calls and answers of one moment travel as one message. */
+import type { MessagePort } from 'node:worker_threads'
+import { whenAborted } from '../../base/abort.js'
+import { type Deferred, deferred } from '../../base/deferred.js'
+import { pack, packError, type Tally, unpack } from './values.js'
+
+/** A method takes one argument, and a signal if its caller gave one. */
+export type Methods<T> = { readonly [M in keyof T]: (argument: never, signal: never) => unknown }
+export type Argument<F> = F extends (...all: infer All) => unknown ? All[0] : never
+export type Answer<F> = F extends (...all: never[]) => infer Value ? Awaited<Value> : never
+
+type SignalState = 'none' | 'live' | 'aborted'
+type Message =
+  | readonly [type: 'call', id: number, argument: unknown, method: string, signal: SignalState]
+  | readonly [type: 'resolve' | 'reject' | 'abort', id: number, value: unknown]
+
+/** A burst travels in several messages, so the other side can begin while this side still sends. */
+const batchMax = 256
+
+export class Channel<Own, Other extends Methods<Other>> {
+  readonly #port: MessagePort
+  readonly #methods: Record<string, (argument: unknown, signal?: AbortSignal) => unknown> = {}
+  readonly #asked = new Map<number, Deferred<unknown>>()
+  readonly #serving = new Map<number, AbortController>()
+  #batch: Message[] = []
+  #lastId = 0
+  #closed: Error | undefined
+
+  constructor(port: MessagePort) {
+    this.#port = port
+    port.on('message', (batch: readonly Message[]) => {
+      for (const message of batch) this.#receive(message)
+    })
+  }
+
+  serve(methods: Partial<Own>): void {
+    Object.assign(this.#methods, methods)
+  }
+
+  /** Runs a method of this side. */
+  run(method: string, argument: unknown, signal?: AbortSignal): unknown {
+    return this.#methods[method]?.(unpack(argument), signal)
+  }
+
+  /** An abort is passed on, and the other side decides how the call ends. */
+  async call<M extends keyof Other & string>(
+    method: M,
+    argument?: Argument<Other[M]>,
+    signal?: AbortSignal,
+    tally?: Tally,
+  ): Promise<Answer<Other[M]>> {
+    if (this.#closed !== undefined) throw this.#closed
+    const [id, answer] = [++this.#lastId, deferred<unknown>()]
+    this.#send(['call', id, pack(argument, tally), method, signal === undefined ? 'none' : signal.aborted ? 'aborted' : 'live'])
+    this.#asked.set(id, answer)
+    const unlisten = whenAborted(signal, () => this.#send(['abort', id, undefined]))
+    try {
+      return (await answer.promise) as Answer<Other[M]>
+    } finally {
+      this.#asked.delete(id)
+      unlisten()
+    }
+  }
+
+  /** A call that fails only when the other side has ended, and then no longer matters. Never rejects. */
+  async tell<M extends keyof Other & string>(method: M, argument?: Argument<Other[M]>, tally?: Tally): Promise<void> {
+    await this.call(method, argument, undefined, tally).catch(() => undefined)
+  }
+
+  /** Rejects all present and later calls. */
+  close(error: Error): void {
+    this.#closed ??= error
+    for (const answer of this.#asked.values()) answer.reject(error)
+    this.#port.close()
+  }
+
+  #receive(message: Message): void {
+    const [, id, value] = message
+    if (message[0] === 'call') void this.#answer(id, message[3], value, message[4])
+    else if (message[0] === 'abort') this.#serving.get(id)?.abort()
+    else this.#asked.get(id)?.[message[0]](unpack(value))
+  }
+
+  async #answer(id: number, method: string, argument: unknown, state: SignalState): Promise<void> {
+    const controller = state === 'none' ? undefined : new AbortController()
+    if (controller !== undefined) this.#serving.set(id, controller)
+    if (state === 'aborted') controller?.abort()
+    try {
+      this.#send(['resolve', id, pack(await this.run(method, argument, controller?.signal))])
+    } catch (error) {
+      this.#send(['reject', id, packError(error)])
+    }
+    this.#serving.delete(id)
+  }
+
+  #send(message: Message): void {
+    const size = this.#batch.push(message)
+    if (size === 1) void Promise.resolve().then(() => this.#flush())
+    else if (size === batchMax) this.#flush()
+  }
+
+  #flush(): void {
+    if (this.#batch.length > 0) this.#port.postMessage(this.#batch)
+    this.#batch = []
+  }
+}

@@ -1,0 +1,148 @@
+/** Within the thread: serves the app's calls, streams and leases, for a peer or a client. */
+import { setMaxListeners } from 'node:events'
+import { writeSync } from 'node:fs'
+import type { Logger } from '../../base/logger.js'
+import { stderrLogger } from '../../base/loggers.js'
+import { Rounds } from '../../base/rounds.js'
+import { systemClock } from '../../base/system.js'
+import { type ApiWorld, worldIn } from '../../client/namespace-apis.js'
+import { openLease } from '../../coordination/renewer.js'
+import { leaseLost, type Upkeep } from '../../coordination/upkeep.js'
+import { deathGraceMs } from '../../model/lease.js'
+import { type Argument, Channel } from './channel.js'
+import { watchHangs } from './hang-watch.js'
+import { Outbox } from './outbox.js'
+import { type AppCalls, cell, type ThreadCalls, type ThreadData, type Urgent } from './protocol.js'
+import { pack, packError } from './values.js'
+
+/** How far a stream runs ahead of its reader. Beyond that, its source treats the app as any slow reader. */
+const aheadMax = { items: 256, bytes: 1024 * 1024 }
+
+export class Host {
+  readonly channel: Channel<ThreadCalls, AppCalls>
+  readonly outbox = new Outbox((notices) => this.channel.tell('notices', notices))
+  readonly leases = new Map<number, Upkeep>()
+  readonly logger: Logger
+  /** Called when `whyHung` has changed. */
+  readonly hangObservers = new Set<() => void>()
+  /** Undefined unless the app hangs. */
+  whyHung: string | undefined
+  readonly #data: ThreadData
+  readonly #beats = new Rounds(systemClock, deathGraceMs / 5)
+  /** Never aborts: the reports of ended leases stop with the thread. */
+  readonly #stopping = new AbortController().signal
+
+  constructor(data: ThreadData) {
+    this.#data = data
+    this.channel = new Channel(data.ports.calls)
+    const to = (level: keyof Logger) => (fields: object, words: string) => this.outbox.push({ type: 'log', level, fields, words })
+    this.logger = data.hasLogger
+      ? { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
+      : stderrLogger(toStderr)
+    setMaxListeners(0, this.#stopping)
+  }
+
+  start(): void {
+    const { ports, hangMs } = this.#data
+    let cause: unknown
+    process.on('uncaughtExceptionMonitor', (error) => (cause = error))
+    // A blocked app gets no event of its worker.
+    process.on('exit', (code) => {
+      this.urgent({ type: 'died', cause: packError(cause ?? `exit code ${code}`) })
+      this.count('answers')
+    })
+    ports.questions.on('message', ([method, argument]: [string, unknown]) => this.#answer(method, argument))
+    this.channel.serve({ ping: () => this.#beat(), flush: async () => await this.outbox.sent })
+    watchHangs({ clock: systemClock, hangMs, ping: () => this.channel.tell('ping'), changed: (state) => this.#appIs(state) })
+  }
+
+  serveCluster(world: ApiWorld): void {
+    const { caller } = world
+    this.channel.serve({
+      call: ([verb, params, head], signal) => caller.call(verb, params as never, signal ? { ...head, signal } : head),
+      stream: ({ id, verb, params, head }, signal) => this.pump(id, caller.stream(verb, params as never, signal, head), signal),
+      openLease: (request) => this.#openLease({ ...world, isInThread: true }, request),
+      closeLease: (id) => this.leases.get(id)?.close(undefined),
+      followLease: async ({ id: to, lease, verb, params }, signal) =>
+        await this.leases.get(lease)?.follow(verb, params as never, signal, (item) => this.urgent({ type: 'item', to, item })),
+    })
+  }
+
+  /** Sends a stream to `RemoteCaller.read`. */
+  async pump(id: number, items: AsyncIterable<unknown>, signal: AbortSignal): Promise<void> {
+    let ahead = { items: 0, bytes: 0 }
+    for await (const item of items) {
+      if (signal.aborted) return
+      const taken = this.channel.tell('item', [id, item], ahead)
+      if (++ahead.items < aheadMax.items && ahead.bytes < aheadMax.bytes) continue
+      await taken
+      ahead = { items: 0, bytes: 0 }
+    }
+  }
+
+  urgent(message: Urgent): void {
+    this.#data.ports.urgent.postMessage(pack(message))
+  }
+
+  count(what: Exclude<keyof typeof cell, 'beatMs'>): void {
+    Atomics.add(this.#data.cells, cell[what], 1)
+    Atomics.notify(this.#data.cells, cell[what])
+  }
+
+  #answer(method: string, argument: unknown): void {
+    const port = this.#data.ports.questions
+    try {
+      port.postMessage(['returned', pack(this.channel.run(method, argument))])
+    } catch (error) {
+      port.postMessage(['threw', packError(error)])
+    }
+    this.count('answers')
+  }
+
+  async #openLease(world: ApiWorld, { id: to, terms, namespace }: Argument<ThreadCalls['openLease']>) {
+    const lease = await openLease(namespace === undefined ? world : worldIn(namespace, world), terms, this.#stopping)
+    const endBeats = this.#beats.add(() => this.#beat())
+    this.#beat()
+    this.leases.set(to, lease)
+    this.urgent({ type: 'renewed', to, renewal: lease.renewal })
+    lease.start({
+      renewed: (renewal) => this.urgent({ type: 'renewed', to, renewal }),
+      granted: (grant) => this.urgent({ type: 'granted', to, grant }),
+      ended: (reason) => {
+        this.urgent({ type: 'ended', to, reason })
+        this.leases.delete(to)
+        endBeats()
+      },
+    })
+    if (this.whyHung !== undefined) this.loseLeases(this.whyHung)
+    return { id: lease.id, ttlMs: lease.ttlMs }
+  }
+
+  loseLeases(why: string): void {
+    for (const lease of this.leases.values()) void lease.close(leaseLost(why, lease.ttlMs))
+  }
+
+  #beat(): void {
+    Atomics.store(this.#data.cells, cell.beatMs, systemClock.now())
+  }
+
+  #appIs(state: 'hangs' | 'runs'): void {
+    const { hangMs } = this.#data
+    this.whyHung =
+      state === 'runs' ? undefined : `the app has blocked its event loop for ${hangMs} ms; if it needs that long, raise hangMs`
+    if (this.whyHung !== undefined) {
+      this.logger.error({ hangMs, why: this.whyHung }, 'the app loses its leases and announcements')
+      this.loseLeases(this.whyHung)
+    }
+    for (const observer of this.hangObservers) observer()
+  }
+}
+
+/** A worker's `process.stderr` passes through the app's event loop, so it could never report a hang. */
+function toStderr(text: string): void {
+  try {
+    writeSync(2, text)
+  } catch {
+    // A closed or full pipe must not end the peer.
+  }
+}

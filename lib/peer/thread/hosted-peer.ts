@@ -1,0 +1,118 @@
+/** Within the thread: runs the peer, and serves its members to `threaded-peer`. */
+import { deferred } from '../../base/deferred.js'
+import type { Holders } from '../../client/app-side.js'
+import type { ApiWorld } from '../../client/namespace-apis.js'
+import { type RemoteApp, startPeer } from '../peer.js'
+import type { Peer, PeerEvents } from '../types.js'
+import { type PeerState, started } from '../wiring/peer-state.js'
+import type { Argument } from './channel.js'
+import type { Host } from './host.js'
+import type { Facts, Readings, ThreadCalls } from './protocol.js'
+
+/** `stall` is measured in the app. */
+const forwarded = { leader: 0, role: 0, member: 0 } satisfies Record<Exclude<keyof PeerEvents, 'stall'>, 0>
+
+export class HostedPeer implements RemoteApp, Holders {
+  hasLeaderWork = false
+  readonly #host: Host
+  #state: PeerState | undefined
+  #term: number | undefined
+
+  constructor(host: Host) {
+    this.#host = host
+  }
+
+  async start({ options, network }: Argument<ThreadCalls['startPeer']>, signal: AbortSignal | undefined): Promise<Readings> {
+    const { channel, logger } = this.#host
+    const inApp = (name: 'join' | 'passphrase') =>
+      typeof options[name] === 'function' ? () => channel.call('run', name) as Promise<string> : options[name]
+    const own = { ...options, logger, signal, join: inApp('join'), passphrase: inApp('passphrase') }
+    const peer = await startPeer(network === undefined ? {} : (await import(network)).network, own, this)
+    this.#serveMembers(peer)
+    this.#serveEndpoints(peer, started(this.#state, 'peer'))
+    return this.#readings(peer)
+  }
+
+  attach(world: ApiWorld, state: PeerState): Holders {
+    this.#state = state
+    this.#host.serveCluster(world)
+    return this
+  }
+
+  whyHung(): string | undefined {
+    return this.#host.whyHung
+  }
+
+  leadsIn(term: number | undefined): void {
+    this.#term = term
+    this.#host.urgent({ type: 'leads', term })
+  }
+
+  managerLost(): void {
+    if (this.#term !== undefined) for (const lease of this.#host.leases.values()) void lease.connectionBroke?.()
+  }
+
+  finishJobs(withinMs: number): void {
+    void this.#host.channel.tell('finishJobs', withinMs)
+  }
+
+  /** Waits for the app's work, unless the app hangs. */
+  async stop(deserted?: AbortSignal): Promise<void> {
+    const [host, hung] = [this.#host, deferred<boolean>()]
+    host.hangObservers.add(() => hung.resolve(false))
+    if (host.whyHung !== undefined) hung.resolve(false)
+    this.hasLeaderWork = await Promise.race([host.channel.call('stopHolders', undefined, deserted), hung.promise])
+    host.loseLeases('the peer has stopped')
+  }
+
+  #serveMembers(peer: Peer): void {
+    const [{ channel, outbox }, unheard] = [this.#host, new Set(Object.keys(forwarded))]
+    channel.serve({
+      stop: (o) => peer.stop(o),
+      leave: (o) => peer.leave(o),
+      ended: async () => ({ failure: await peer.ended, readings: this.#readings(peer) }),
+      facts: () => this.#facts(peer),
+      status: () => peer.status(),
+      metrics: () => peer.metrics(),
+      link: (o) => started(peer.dashboard, 'dashboard').link(o),
+      listen(event) {
+        if (unheard.delete(event)) peer.on(event, (value: unknown) => outbox.push({ type: 'event', event, value }))
+      },
+    })
+  }
+
+  #serveEndpoints(peer: Peer, state: PeerState): void {
+    const [host, { endpoints, networks }, { names }] = [this.#host, state.theGossip(), started(state.ingress, 'ingress')]
+    const { catalog, silentNodes, openGateway, openAddress, countRequests } = names.clientsWorld
+    const announced = new Map<string, Disposable>()
+    catalog.observe(() => host.count('catalog'))
+    for (const source of [catalog, networks, endpoints.announcements, state.membership])
+      source?.observe(() => host.count('endpoints'))
+    names.taskLeft = (task) => host.outbox.push({ type: 'task left', task })
+    host.hangObservers.add(() => (endpoints.announcements.isWithheld = host.whyHung !== undefined))
+    host.channel.serve({
+      silentNodes,
+      openGateway,
+      openAddress,
+      countRequests,
+      catalog: () => catalog.snapshot(),
+      endpoints: (filter) => endpoints.list(filter),
+      watchEndpoints: ({ id, filter }, signal) => host.pump(id, endpoints.watch({ ...filter, signal }), signal),
+      announce: ([name, addresses]) => void announced.set(name, peer.announce(name, addresses)),
+      withdraw(name) {
+        announced.get(name)?.[Symbol.dispose]()
+        announced.delete(name)
+      },
+    })
+  }
+
+  #readings(peer: Peer): Readings {
+    return { facts: this.#facts(peer), status: peer.status(), metrics: peer.metrics() }
+  }
+
+  #facts(peer: Peer): Facts {
+    const { id, name, role, address, leading, monitoring, dashboard } = peer
+    const mayLead = this.#state?.usableManager !== undefined
+    return { id, name, role, address, leading, monitoring, dashboard, mayLead, isReady: peer.ready(), isLive: peer.live() }
+  }
+}

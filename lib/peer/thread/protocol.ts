@@ -1,0 +1,115 @@
+/** What the app and its thread send each other. See docs/concepts/internals/thread.md. */
+import type { MessagePort } from 'node:worker_threads'
+import type { Logger } from '../../base/logger.js'
+import type { CallHead, StreamHead } from '../../contract/call.js'
+import type { StreamVerb, Verb } from '../../contract/control.js'
+import type { Grant } from '../../contract/leases.js'
+import type { Endpoint, EndpointFilter } from '../../contract/networks.js'
+import type { Status } from '../../contract/status.js'
+import type { LeaseTerms, Renewal, Upkeep } from '../../coordination/upkeep.js'
+import type { HolderWorld } from '../../coordination/world.js'
+import type { ClientsWorld } from '../../ingress/app/service-clients.js'
+import type { CatalogUpdate } from '../../model/catalog.js'
+import type { PeerOptions } from '../options.js'
+import type { Dashboard, Metrics, Peer, PeerEvents } from '../types.js'
+
+export interface Ports {
+  readonly calls: MessagePort
+  /** Calls for whose answer the app blocks. */
+  readonly questions: MessagePort
+  /** What decides whether a signal has aborted. The app also reads this port while its event loop is blocked. */
+  readonly urgent: MessagePort
+}
+
+export interface ThreadData {
+  readonly ports: Ports
+  readonly cells: Int32Array
+  readonly hangMs: number
+  readonly hasLogger: boolean
+  /** For the tasks that the peer starts. The thread itself starts without them. */
+  readonly nodeOptions: string | undefined
+}
+
+/** Places in shared memory. `beatMs` is the thread's clock, cut to 32 bits. The others count answers and changes. */
+export const cell = { answers: 0, beatMs: 1, catalog: 2, endpoints: 3 } as const
+
+/** `to` is the number that the app gave a lease, or a stream under a lease. */
+export type Urgent =
+  | { readonly type: 'renewed'; readonly to: number; readonly renewal: Renewal }
+  | { readonly type: 'granted'; readonly to: number; readonly grant: Grant }
+  | { readonly type: 'ended'; readonly to: number; readonly reason: unknown }
+  | { readonly type: 'item'; readonly to: number; readonly item: unknown }
+  | { readonly type: 'leads'; readonly term: number | undefined }
+  | { readonly type: 'died'; readonly cause: unknown }
+
+export type Notice =
+  | { readonly type: 'log'; readonly level: keyof Logger; readonly fields: object; readonly words: string }
+  | { readonly type: 'event'; readonly event: keyof PeerEvents; readonly value: unknown }
+  | { readonly type: 'task left'; readonly task: string }
+
+export interface Facts extends Pick<Peer, 'id' | 'name' | 'role' | 'address' | 'leading' | 'monitoring'> {
+  readonly dashboard: Omit<Dashboard, 'link'> | undefined
+  readonly isReady: boolean
+  readonly isLive: boolean
+  readonly mayLead: boolean
+}
+
+/** What a peer still answers after its thread has ended. */
+export interface Readings {
+  readonly facts: Facts
+  readonly status: Status
+  readonly metrics: Metrics
+}
+
+export type AppFunction = 'join' | 'passphrase' | 'reread'
+
+interface StreamRequest {
+  readonly id: number
+  readonly verb: StreamVerb
+  readonly params: unknown
+}
+
+export interface ThreadCalls
+  extends Pick<Peer, 'stop' | 'leave' | 'status' | 'metrics'>,
+    Pick<Dashboard, 'link'>,
+    Pick<ClientsWorld, 'silentNodes' | 'openGateway' | 'openAddress' | 'countRequests'> {
+  startPeer(
+    start: { readonly options: PeerOptions; readonly network: string | undefined },
+    signal?: AbortSignal,
+  ): Promise<Readings>
+  startClient(
+    start: { readonly url: string; readonly discover: boolean; readonly rereads: boolean },
+    signal?: AbortSignal,
+  ): Promise<ReturnType<HolderWorld['self']>>
+  ended(): Promise<{ readonly failure: unknown; readonly readings: Readings }>
+  /** Resolves when the app has all notices. */
+  flush(): Promise<void>
+  ping(): void
+  call(request: readonly [Verb, unknown, CallHead], signal?: AbortSignal): Promise<unknown>
+  stream(request: StreamRequest & { readonly head: StreamHead | undefined }, signal: AbortSignal): Promise<void>
+  openLease(request: {
+    readonly id: number
+    readonly terms: LeaseTerms
+    readonly namespace: string | undefined
+  }): Promise<Pick<Upkeep, 'id' | 'ttlMs'>>
+  followLease(request: StreamRequest & { readonly lease: number }, signal: AbortSignal): Promise<void>
+  closeLease(id: number): Promise<void> | undefined
+  facts(): Facts
+  listen(event: keyof PeerEvents): void
+  announce(request: Parameters<Peer['announce']>): void
+  withdraw(name: string): void
+  catalog(): CatalogUpdate
+  endpoints(filter: EndpointFilter | undefined): readonly Endpoint[]
+  watchEndpoints(request: { readonly id: number; readonly filter: EndpointFilter }, signal: AbortSignal): Promise<void>
+}
+
+export interface AppCalls {
+  ping(): void
+  notices(notices: readonly Notice[]): void
+  /** Resolves when the reader has taken the item. */
+  item(item: readonly [stream: number, value: unknown]): Promise<void> | undefined
+  run(name: AppFunction): Promise<string | undefined>
+  finishJobs(withinMs: number): void
+  /** Resolves with whether the app has leader work. */
+  stopHolders(nothing: undefined, deserted?: AbortSignal): Promise<boolean>
+}

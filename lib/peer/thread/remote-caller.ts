@@ -1,0 +1,112 @@
+/** The app's calls and streams, passed to its thread. */
+import { whenAborted } from '../../base/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { type Deferred, deferred } from '../../base/deferred.js'
+import { systemClock, systemRandom } from '../../base/system.js'
+import type { ApiWorld } from '../../client/namespace-apis.js'
+import { type ControlCaller, traitsOf, unknownOutcome } from '../../contract/control.js'
+import { RemoteLease } from './remote-lease.js'
+import type { Thread } from './thread.js'
+
+/** A timer that is this late waits this much longer, once. The thread's answers were held up by the same block. */
+const lateMs = 250
+
+const patientClock: Clock = {
+  ...systemClock,
+  after(delayMs, act) {
+    const dueMs = systemClock.now() + delayMs
+    let cancel = systemClock.after(delayMs, () => {
+      if (delayMs < lateMs || systemClock.now() - dueMs < lateMs) act()
+      else cancel = systemClock.after(lateMs, act)
+    })
+    return () => cancel()
+  },
+}
+
+export class RemoteCaller implements ControlCaller {
+  readonly #thread: Thread
+  readonly #readers = new Map<number, (value: unknown) => Promise<void>>()
+
+  constructor(thread: Thread) {
+    this.#thread = thread
+    thread.channel.serve({ item: ([id, value]) => this.#readers.get(id)?.(value) })
+  }
+
+  get stopping(): AbortSignal {
+    return this.#thread.ended
+  }
+
+  get world(): Omit<ApiWorld, 'self'> {
+    return {
+      caller: this,
+      clock: patientClock,
+      random: systemRandom,
+      logger: this.#thread.logger,
+      task: process.env.SKEIN_TASK,
+      openLease: (terms, namespace) => new RemoteLease(this.#thread).open(terms, namespace),
+    }
+  }
+
+  readonly call: ControlCaller['call'] = async (verb, params, { signal, ...head }) => {
+    this.stopping.throwIfAborted()
+    try {
+      return (await this.#thread.channel.call('call', [verb, params, head], signal)) as never
+    } catch (error) {
+      if (error !== this.stopping.reason || traitsOf(verb).effect !== 'write') throw error
+      throw unknownOutcome(verb, head.requestId, error, "skein's thread has ended")
+    }
+  }
+
+  readonly stream: ControlCaller['stream'] = (verb, params, signal, head) =>
+    this.read(signal, (id, over) => {
+      const ended = this.#thread.channel.call('stream', { id, verb, params, head }, over)
+      // A watch ends with its peer. A backup that is cut short must fail.
+      return traitsOf(verb).cursor?.(params) === undefined ? ended : this.unlessStopped(ended)
+    })
+
+  async unlessStopped(ended: Promise<void>): Promise<void> {
+    await ended.catch((error: unknown) => {
+      if (error !== this.stopping.reason || this.#thread.failure !== undefined) throw error
+    })
+  }
+
+  /** Yields what `Host.pump` sends. @param open Settles as the stream ends. */
+  async *read<Item>(
+    signal: AbortSignal | undefined,
+    open: (id: number, signal: AbortSignal) => Promise<void>,
+  ): AsyncGenerator<Item, void> {
+    const [id, over] = [this.#thread.nextId(), new AbortController()]
+    const waiting: { readonly value: unknown; readonly taken: Deferred<void> }[] = []
+    let [woken, isOver] = [deferred(), false]
+    this.#readers.set(id, async (value) => {
+      const taken = deferred()
+      waiting.push({ value, taken })
+      woken.resolve()
+      if (!over.signal.aborted) await taken.promise
+    })
+    const cancel = (): void => {
+      over.abort()
+      for (const { taken } of waiting) taken.resolve()
+    }
+    const unlisten = whenAborted(signal, cancel)
+    const ended = open(id, over.signal)
+    void Promise.allSettled([ended]).then(() => {
+      this.#readers.delete(id)
+      isOver = true
+      woken.resolve()
+    })
+    try {
+      while (!over.signal.aborted && (waiting.length > 0 || !isOver)) {
+        woken = deferred()
+        const next = waiting.shift()
+        next?.taken.resolve()
+        if (next === undefined) await woken.promise
+        else yield next.value as Item
+      }
+      await ended
+    } finally {
+      unlisten()
+      cancel()
+    }
+  }
+}

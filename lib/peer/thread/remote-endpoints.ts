@@ -1,0 +1,58 @@
+/** `peer.endpoints` with a thread. The app keeps its own connections, and asks for the routes again when they have changed. */
+import { whenAborted } from '../../base/abort.js'
+import { systemClock, systemRandom } from '../../base/system.js'
+import type { Endpoint, Endpoints } from '../../contract/networks.js'
+import { Catalog } from '../../discovery/index.js'
+import { ServiceClients } from '../../ingress/app/service-clients.js'
+import { cell } from './protocol.js'
+import type { RemoteCaller } from './remote-caller.js'
+import type { Thread } from './thread.js'
+
+/** The agent asks for every host that the app calls, so the names need a bound. */
+const listedMax = 1_000
+
+export function remoteEndpoints(thread: Thread, caller: RemoteCaller, clients: ServiceClients): Endpoints {
+  return {
+    list: (filter) => (thread.ended.aborted ? [] : thread.ask('endpoints', filter)),
+    watch: ({ signal, ...filter } = {}) =>
+      caller.read(signal, (id, over) => caller.unlessStopped(thread.channel.call('watchEndpoints', { id, filter }, over))),
+    pick: (service) => clients.pick(service),
+    address: (service, port) => clients.address(service, port),
+    agent: () => clients.agent(),
+    dispatcher: () => clients.dispatcher(),
+  }
+}
+
+export function remoteClients(thread: Thread): ServiceClients {
+  const [{ channel, cells }, catalog, listed] = [thread, new Catalog(), new Map<string, readonly Endpoint[]>()]
+  const seen = { catalog: -1, endpoints: -1 }
+  let silentNodes: ReadonlySet<string> = new Set()
+  const ifChanged = (what: keyof typeof seen, read: () => void): void => {
+    const version = Atomics.load(cells, cell[what])
+    if (version !== seen[what] && !thread.ended.aborted) read()
+    seen[what] = version
+  }
+  const clients = new ServiceClients({
+    catalog,
+    clock: systemClock,
+    random: systemRandom,
+    refresh() {
+      ifChanged('catalog', () => catalog.apply(thread.ask('catalog')))
+      ifChanged('endpoints', () => {
+        listed.clear()
+        silentNodes = thread.ask('silentNodes')
+      })
+    },
+    listed(service) {
+      if (listed.size >= listedMax) listed.clear()
+      if (!listed.has(service) && !thread.ended.aborted) listed.set(service, thread.ask('endpoints', { service }))
+      return listed.get(service) ?? []
+    },
+    silentNodes: () => silentNodes,
+    openGateway: () => channel.call('openGateway'),
+    openAddress: (address) => channel.call('openAddress', address),
+    countRequests: (byTask) => void channel.tell('countRequests', byTask),
+  })
+  whenAborted(thread.ended, () => clients.pool.stop())
+  return clients
+}

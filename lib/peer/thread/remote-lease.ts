@@ -1,0 +1,104 @@
+/** The app's view of a lease that its thread renews. Both threads read the same monotonic clock. */
+import { whenAborted } from '../../base/abort.js'
+import { messageOf } from '../../base/errors.js'
+import { systemClock } from '../../base/system.js'
+import { type LeaseTerms, leaseLost, type Renewal, type Upkeep, type UpkeepListener } from '../../coordination/upkeep.js'
+import type { Urgent } from './protocol.js'
+import type { Thread } from './thread.js'
+
+export class RemoteLease implements Upkeep {
+  id = ''
+  ttlMs = 0
+  renewal: Renewal = { untilMs: 0, wallOffsetMs: 0, keylessMs: Number.NEGATIVE_INFINITY }
+  readonly #thread: Thread
+  readonly #number: number
+  readonly #ended = new AbortController()
+  #listener: UpkeepListener | undefined
+  /** The end of a lease that was lost before `start`. */
+  #earlyEnd: Urgent | undefined
+  #cancelExpiry: (() => void) | undefined
+  #unlisten: (() => void) | undefined
+  #closed: Promise<void> | undefined
+
+  constructor(thread: Thread) {
+    this.#thread = thread
+    this.#number = thread.nextId()
+  }
+
+  async open(terms: LeaseTerms, namespace: string | undefined): Promise<Upkeep> {
+    const [{ channel, receivers }, id] = [this.#thread, this.#number]
+    receivers.set(id, (message) => this.#take(message))
+    try {
+      return Object.assign(this, await channel.call('openLease', { id, terms, namespace }))
+    } catch (error) {
+      receivers.delete(id)
+      throw error
+    }
+  }
+
+  get signal(): AbortSignal {
+    return this.#ended.signal
+  }
+
+  start(listener: UpkeepListener): void {
+    const { ended } = this.#thread
+    this.#listener = listener
+    this.#unlisten = whenAborted(ended, () => this.#lose(messageOf(ended.reason)))
+    if (this.#earlyEnd !== undefined) this.#take(this.#earlyEnd)
+    this.#watchExpiry()
+  }
+
+  isLive(): boolean {
+    this.#thread.catchUp()
+    if (this.signal.aborted) return false
+    const isAlive = this.#thread.provesAlive(this.renewal.untilMs)
+    this.#thread.catchUp()
+    if (systemClock.now() >= this.renewal.untilMs)
+      this.#lose(`it was not renewed within ${this.ttlMs} ms; check the managers and the network`)
+    else if (!isAlive) this.#lose("skein's thread does not answer")
+    return !this.signal.aborted
+  }
+
+  readonly follow: Upkeep['follow'] = async (verb, params, signal, take) => {
+    const [{ channel, receivers }, id] = [this.#thread, this.#thread.nextId()]
+    receivers.set(id, (message) => message.type === 'item' && take(message.item as never))
+    try {
+      await channel.call('followLease', { id, lease: this.#number, verb, params }, signal)
+      this.#thread.catchUp()
+    } catch (error) {
+      if (this.isLive()) throw error
+    } finally {
+      receivers.delete(id)
+    }
+  }
+
+  close(reason: unknown): Promise<void> {
+    if (!this.signal.aborted) {
+      this.#thread.receivers.delete(this.#number)
+      this.#cancelExpiry?.()
+      this.#unlisten?.()
+      this.#ended.abort(reason)
+      this.#listener?.ended(reason)
+      this.#closed = this.#thread.channel.tell('closeLease', this.#number)
+    }
+    return this.#closed ?? Promise.resolve()
+  }
+
+  #take(message: Urgent): void {
+    if (message.type === 'renewed') this.renewal = message.renewal
+    if (message.type === 'granted') this.#listener?.granted(message.grant)
+    if (message.type !== 'ended') return
+    if (this.#listener === undefined) this.#earlyEnd = message
+    else void this.close(message.reason)
+  }
+
+  /** The thread reports an expiry too, unless it is blocked itself. */
+  #watchExpiry(): void {
+    if (this.isLive())
+      this.#cancelExpiry = systemClock.after(Math.max(1, this.renewal.untilMs - systemClock.now()), () => this.#watchExpiry())
+  }
+
+  #lose(why: string): void {
+    void this.close(leaseLost(why, this.ttlMs))
+  }
+}

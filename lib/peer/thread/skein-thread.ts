@@ -1,0 +1,42 @@
+/** The entry of the thread in which a peer or client runs. */
+import { workerData } from 'node:worker_threads'
+import { settlesWithin } from '../../base/pause.js'
+import { systemClock } from '../../base/system.js'
+import { clientParts } from '../../client/connect.js'
+import { Host } from './host.js'
+import type { ThreadData } from './protocol.js'
+
+/** A blocked app must not keep its client from the next manager. The link then uses the last URL. */
+const rereadMs = 200
+
+export function serve(): void {
+  const data = workerData as ThreadData
+  if (data.nodeOptions !== undefined) process.env.NODE_OPTIONS = data.nodeOptions
+  const host = new Host(data)
+  host.start()
+  host.channel.serve({
+    async startPeer(start, signal) {
+      const { HostedPeer } = await import('./hosted-peer.js')
+      return await new HostedPeer(host).start(start, signal)
+    },
+    async startClient({ url, discover, rereads }, signal) {
+      const { links, world } = clientParts({ clock: systemClock }, url, rereads ? rereader(host) : undefined, host.logger)
+      host.serveCluster(world)
+      host.channel.serve({ stop: () => links.stop() })
+      await links.reach(signal)
+      if (discover) void links.discoverManagers()
+      return world.self()
+    },
+  })
+}
+
+function rereader({ channel }: Host): () => Promise<string> {
+  let asked: Promise<string | undefined> | undefined
+  return async () => {
+    asked ??= channel.call('run', 'reread').finally(() => (asked = undefined))
+    const url = asked
+    while (!(await settlesWithin(url, systemClock, rereadMs)))
+      if (!(await settlesWithin(channel.tell('ping'), systemClock, rereadMs))) throw new Error('the app is blocked')
+    return (await url) as string
+  }
+}

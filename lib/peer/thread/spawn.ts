@@ -1,0 +1,44 @@
+/** Starts the worker thread, apart from the app's flags. */
+import { existsSync } from 'node:fs'
+import { MessageChannel, Worker } from 'node:worker_threads'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import type { Ports, ThreadData } from './protocol.js'
+
+const file = 'skein-thread.js'
+/** Any other flag may run the app's code a second time, as `--import` does, or is refused in a worker. */
+const keptFlags =
+  /^--(?:preserve-symlinks|no-warnings|no-deprecation|dns-result-order=.*|experimental-(?:strip|transform)-types)$/
+
+/** @throws {SkeinError} ERR_SKEIN_MODULE_MISSING, ERR_SKEIN_THREAD_FAILED */
+export function spawn(data: Omit<ThreadData, 'ports' | 'nodeOptions'>): { readonly worker: Worker; readonly ports: Ports } {
+  const program = `import(${JSON.stringify(findEntry())}).then(({ serve }) => serve())`
+  const [calls, questions, urgent] = [new MessageChannel(), new MessageChannel(), new MessageChannel()]
+  const ends = (end: 'port1' | 'port2') => ({ calls: calls[end], questions: questions[end], urgent: urgent[end] })
+  const { NODE_OPTIONS: nodeOptions, ...env } = process.env
+  try {
+    const worker = new Worker(program, {
+      eval: true,
+      name: 'skein',
+      // Yarn's Plug'n'Play finds packages only through its preloads.
+      env: process.versions.pnp === undefined ? env : { ...process.env },
+      execArgv: [...(nodeOptions?.split(' ') ?? []), ...process.execArgv].filter((flag) => keptFlags.test(flag)),
+      workerData: { ...data, nodeOptions, ports: ends('port2') } satisfies ThreadData,
+      transferList: Object.values(ends('port2')),
+    })
+    return { worker, ports: ends('port1') }
+  } catch (cause) {
+    throw threadDied(cause)
+  }
+}
+
+export function threadDied(cause: unknown): SkeinError {
+  return new SkeinError('ERR_SKEIN_THREAD_FAILED', `skein's thread has died: ${messageOf(cause)}`, { what: 'died' }, { cause })
+}
+
+function findEntry(): string {
+  // A CommonJS bundle has no `import.meta.url`.
+  const url = String(import.meta.url).replace(/[^/]*$/, file)
+  if (url.startsWith('file:') && existsSync(new URL(url))) return url
+  const words = `thread: skein is bundled without ${file}; keep skein out of the bundle, as with esbuild's --external:skein, or leave thread out`
+  throw new SkeinError('ERR_SKEIN_MODULE_MISSING', words, { module: file })
+}

@@ -1,0 +1,132 @@
+/** The app's handle of its thread: calls, synchronous questions, urgent messages, and the thread's end. */
+import { setMaxListeners } from 'node:events'
+import { receiveMessageOnPort, type Worker } from 'node:worker_threads'
+import { SkeinError } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { systemClock } from '../../base/system.js'
+import { deathGraceMs } from '../../model/lease.js'
+import { type Answer, type Argument, Channel } from './channel.js'
+import { type AppCalls, cell, type Notice, type Ports, type ThreadCalls, type Urgent } from './protocol.js'
+import { spawn, threadDied } from './spawn.js'
+import { pack, unpack } from './values.js'
+
+/** A question blocks the app for this long at most. With less, a thread that is only busy would lose its leases. */
+const answerMsMax = 10_000
+/** The wait is counted in slices, so that a pause of the whole process does not use it up. */
+const sliceMs = 100
+
+export class Thread {
+  readonly channel: Channel<AppCalls, ThreadCalls>
+  readonly logger: Logger
+  readonly cells = new Int32Array(new SharedArrayBuffer(4 * Object.keys(cell).length))
+  /** The receivers of urgent messages, by the numbers of `nextId`. */
+  readonly receivers = new Map<number, (message: Urgent) => void>()
+  onNotice: ((notice: Notice) => void) | undefined
+  onLeads: ((term: number | undefined) => void) | undefined
+  /** Set if the thread has ended by itself. */
+  failure: SkeinError | undefined
+  readonly #worker: Worker
+  readonly #ports: Ports
+  readonly #ended = new AbortController()
+  #lastId = 0
+  #questions = 0
+
+  /** @throws {SkeinError} ERR_SKEIN_MODULE_MISSING, ERR_SKEIN_THREAD_FAILED */
+  constructor(logger: Logger, o: { readonly hangMs: number; readonly hasLogger: boolean }) {
+    const { worker, ports } = spawn({ ...o, cells: this.cells })
+    this.logger = logger
+    this.#worker = worker
+    this.#ports = ports
+    this.channel = new Channel(ports.calls)
+    this.channel.serve({ ping: () => undefined, notices: (notices) => this.#takeNotices(notices) })
+    setMaxListeners(0, this.ended)
+    ports.urgent.on('message', (message) => this.#takeUrgent(message))
+    worker.on('error', (error) => this.#died(error)).on('exit', (code) => this.#died(`exit code ${code}`))
+  }
+
+  /** Aborts with the error that later calls get. */
+  get ended(): AbortSignal {
+    return this.#ended.signal
+  }
+
+  nextId(): number {
+    return ++this.#lastId
+  }
+
+  /** Calls a synchronous method. @throws {SkeinError} its error, ERR_SKEIN_STOPPED, ERR_SKEIN_THREAD_FAILED */
+  ask<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>): Answer<ThreadCalls[M]> {
+    const answer = this.tryAsk(method, argument)
+    if (answer !== undefined) return answer.value
+    throw this.ended.reason ?? new SkeinError('ERR_SKEIN_THREAD_FAILED', "skein's thread does not answer", { what: 'silent' })
+  }
+
+  /** Like `ask`, but undefined if the thread has ended or is silent. While an answer is overdue, no other question waits. */
+  tryAsk<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>, withinMs = answerMsMax) {
+    const [port, before] = [this.#ports.questions, this.#questions]
+    if (this.ended.aborted || Atomics.load(this.cells, cell.answers) !== before) return undefined
+    receiveMessageOnPort(port) // drops an answer that came too late
+    port.postMessage([method, pack(argument)])
+    this.#questions = (before + 1) | 0
+    // The wake-up for the previous answer can arrive now, so the count decides.
+    for (let leftMs = withinMs; Atomics.load(this.cells, cell.answers) === before; leftMs -= sliceMs) {
+      if (leftMs <= 0) return undefined
+      Atomics.wait(this.cells, cell.answers, before, sliceMs)
+    }
+    const [outcome, value] = receiveMessageOnPort(port)?.message ?? []
+    if (outcome === 'threw') throw unpack(value)
+    return outcome === undefined ? undefined : { value: unpack(value) as Answer<ThreadCalls[M]> }
+  }
+
+  /** Takes the urgent messages that wait, without a turn of the event loop. */
+  catchUp(): void {
+    while (!this.ended.aborted) {
+      const received = receiveMessageOnPort(this.#ports.urgent)
+      if (received === undefined) return
+      this.#takeUrgent(received.message)
+    }
+  }
+
+  /**
+   * A thread that runs out of memory closes its ports without a word, and the leader ends its leases after `deathGraceMs`. So once
+   * its beat is late, only an answer proves that it runs.
+   */
+  provesAlive(untilMs: number): boolean {
+    const nowMs = systemClock.now()
+    if (((nowMs - Atomics.load(this.cells, cell.beatMs)) | 0) < deathGraceMs / 2) return true
+    return this.tryAsk('ping', undefined, Math.min(untilMs - nowMs, answerMsMax)) !== undefined
+  }
+
+  /** Never rejects. Idempotent. */
+  async close(): Promise<void> {
+    await this.channel.tell('flush')
+    this.#end(new SkeinError('ERR_SKEIN_STOPPED', 'this peer or client has stopped', { what: 'peer' }))
+    await this.#worker.terminate()
+  }
+
+  #takeNotices(notices: readonly Notice[]): void {
+    this.catchUp()
+    for (const notice of notices) {
+      if (notice.type === 'log') this.logger[notice.level](notice.fields, notice.words)
+      else this.onNotice?.(notice)
+    }
+  }
+
+  #takeUrgent(packed: unknown): void {
+    const message = unpack(packed) as Urgent
+    if (message.type === 'died') this.#died(unpack(message.cause))
+    else if (message.type === 'leads') this.onLeads?.(message.term)
+    else this.receivers.get(message.to)?.(message)
+  }
+
+  #died(cause: unknown): void {
+    if (this.ended.aborted) return
+    this.failure = threadDied(cause)
+    this.#end(this.failure)
+    this.logger.error({ error: this.failure.message }, 'this peer or client failed and stops')
+  }
+
+  #end(error: SkeinError): void {
+    this.channel.close(error)
+    this.#ended.abort(error)
+  }
+}

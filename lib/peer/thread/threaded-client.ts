@@ -1,0 +1,28 @@
+/** `connect` with `thread: true`, on the app's side. */
+import { whenAborted } from '../../base/abort.js'
+import { AppSide } from '../../client/app-side.js'
+import { type ClientOptions, checkConnect } from '../../client/connect.js'
+import type { Client } from '../../contract/cluster.js'
+import { RemoteCaller } from './remote-caller.js'
+import { Thread } from './thread.js'
+
+export async function connectInThread(url: string, o: ClientOptions, hangMs: number): Promise<Client> {
+  const thread = new Thread(checkConnect(url, o), { hangMs, hasLogger: o.logger !== undefined })
+  thread.channel.serve({ run: async () => await o.reread?.() })
+  const start = { url, discover: o.discover === true, rereads: o.reread !== undefined }
+  const self = await thread.channel.call('startClient', start, o.signal).catch(async (error: unknown) => {
+    await thread.close()
+    throw error
+  })
+  const app = new AppSide({ ...new RemoteCaller(thread).world, self: () => self })
+  const stop = async (): Promise<void> => {
+    o.signal?.removeEventListener('abort', stop)
+    await app.stop(thread.ended)
+    await thread.channel.tell('stop')
+    await thread.close()
+  }
+  whenAborted(o.signal, stop)
+  // In a microtask, so that the signals abort with the loss of their lease.
+  whenAborted(thread.ended, () => void Promise.resolve().then(stop))
+  return { ...app.api, stop, [Symbol.asyncDispose]: stop }
+}

@@ -1,0 +1,231 @@
+/** `createPeer` with `thread: true`, on the app's side. */
+import { hostname } from 'node:os'
+import { whenAborted } from '../../base/abort.js'
+import { messageOf } from '../../base/errors.js'
+import { systemClock, systemRandom } from '../../base/system.js'
+import { AppSide } from '../../client/app-side.js'
+import { invalidOption } from '../../contract/call-options.js'
+import type { Endpoints } from '../../contract/networks.js'
+import { noThreadWords } from '../../machines/index.js'
+import { AppEvents, warnIfUnknown } from '../app-events.js'
+import { ClusterMembers } from '../cluster-members.js'
+import { driverModuleWords, isModule } from '../driver-module.js'
+import { sampleStalls } from '../event-sources.js'
+import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from '../options.js'
+import { checkLeaveOptions, checkStop, type LeaveOptions, type StopOptions } from '../stopping/stop-options.js'
+import type { Dashboard, Peer, PeerEvents } from '../types.js'
+import type { Facts, Readings } from './protocol.js'
+import { RemoteCaller } from './remote-caller.js'
+import { remoteClients, remoteEndpoints } from './remote-endpoints.js'
+import { Thread } from './thread.js'
+
+/** @param network For tests: the URL of a module whose export `network` is a `PeerNetwork`. */
+export async function createPeerInThread(given: PeerOptions, hangMs: number, network?: string): Promise<Peer> {
+  const { drivers, logger, signal, machines: _, ...plain } = given
+  const isEmpty = Array.isArray(drivers) && drivers.length === 0
+  if (drivers !== undefined && !isModule(drivers) && !isEmpty)
+    throw invalidOption('drivers', `drivers: functions cannot cross into a thread; ${driverModuleWords}`, undefined)
+  const resolved = resolvePeerOptions({ ...given, drivers: [] }, hostname(), systemRandom)
+  if (resolved.machines.size > 0) throw invalidOption('machines', `machines: ${noThreadWords}`, undefined)
+  const thread = new Thread(resolved.logger, { hangMs, hasLogger: logger !== undefined })
+  const options = { ...plain, dir: resolved.dir, drivers: isModule(drivers) ? String(drivers) : drivers }
+  let [thrown, term]: [unknown, number | undefined] = [undefined, undefined]
+  thread.onLeads = (leading) => (term = leading)
+  thread.channel.serve({
+    async run(name) {
+      try {
+        return await (given[name as 'join' | 'passphrase'] as () => Promise<string>)()
+      } catch (error) {
+        thrown = error
+        throw error
+      }
+    },
+  })
+  try {
+    const readings = await thread.channel.call('startPeer', { options, network }, signal)
+    const peer = new ThreadedPeer(thread, resolved, readings)
+    thread.onLeads(term)
+    return peer
+  } catch (error) {
+    await thread.close()
+    // The app gets its own error back, not a copy.
+    throw thrown !== undefined && messageOf(thrown) === messageOf(error) ? thrown : error
+  }
+}
+
+class ThreadedPeer extends ClusterMembers implements Peer {
+  readonly #thread: Thread
+  readonly #options: ResolvedPeerOptions
+  readonly #app: AppSide
+  readonly #events = new AppEvents()
+  readonly #endpoints: Endpoints
+  readonly #ended: Promise<unknown>
+  readonly #announced = new Map<string, Disposable>()
+  #last: Readings
+  /** Within a listener for `leader`, `leading` agrees with the event, even if the thread has moved on. */
+  #leadsInEvent: boolean | undefined
+  #isStopping = false
+  #hasLeft = false
+  #stopSampling: (() => void) | undefined
+
+  constructor(thread: Thread, options: ResolvedPeerOptions, readings: Readings) {
+    super(() => this.#app)
+    const [caller, clients] = [new RemoteCaller(thread), remoteClients(thread)]
+    this.#thread = thread
+    this.#options = options
+    this.#last = readings
+    this.#endpoints = remoteEndpoints(thread, caller, clients)
+    const [self, mayLead] = [() => ({ node: this.id }), () => this.#facts.mayLead]
+    this.#app = new AppSide({ ...caller.world, self, mayLead, refusesMachines: true })
+    thread.onLeads = (term) => this.#app.leadsIn(term)
+    thread.onNotice = (notice) => {
+      if (notice.type === 'task left') clients.pool.leave(notice.task)
+      if (notice.type === 'event') this.#tell(notice.event, notice.value)
+    }
+    thread.channel.serve({
+      finishJobs: (withinMs) => this.#app.finishJobs(withinMs),
+      stopHolders: (_, deserted) => this.#app.stop(deserted).then(() => this.#app.hasLeaderWork),
+    })
+    this.#ended = this.#awaitEnd()
+    whenAborted(
+      thread.ended,
+      whenAborted(options.signal, () => void this.stop()),
+    )
+  }
+
+  get id() {
+    return this.#last.facts.id
+  }
+  get name() {
+    return this.#facts.name
+  }
+  get role() {
+    return this.#facts.role
+  }
+  get address() {
+    return this.#facts.address
+  }
+  get leading() {
+    return this.#leadsInEvent ?? this.#facts.leading
+  }
+  get ended() {
+    return this.#ended
+  }
+  get endpoints() {
+    return this.#endpoints
+  }
+  get monitoring() {
+    return this.#last.facts.monitoring
+  }
+  get dashboard(): Dashboard | undefined {
+    const { dashboard } = this.#last.facts
+    return dashboard && { ...dashboard, link: (o) => this.#thread.ask('link', o) }
+  }
+
+  get #facts(): Facts {
+    return (
+      this.#thread.tryAsk('facts')?.value ?? {
+        ...this.#last.facts,
+        leading: false,
+        isReady: false,
+        isLive: false,
+        mayLead: false,
+      }
+    )
+  }
+
+  ready(): boolean {
+    return !this.#isStopping && this.#facts.isReady
+  }
+
+  live(): boolean {
+    return this.#facts.isLive
+  }
+
+  status() {
+    return this.#read('status')
+  }
+
+  metrics() {
+    return this.#read('metrics')
+  }
+
+  /** A thread that has died left no last readings, and those of its start would report a healthy peer. */
+  #read<What extends 'status' | 'metrics'>(what: What): Readings[What] {
+    const { ended, failure } = this.#thread
+    return ended.aborted && failure === undefined ? this.#last[what] : (this.#thread.ask(what) as Readings[What])
+  }
+
+  announce(name: string, addresses: Readonly<Record<string, string>>): Disposable {
+    this.#thread.ask('announce', [name, addresses])
+    const announcement = {
+      [Symbol.dispose]: (): void => {
+        if (this.#announced.get(name) !== announcement) return
+        this.#announced.delete(name)
+        if (this.#thread.tryAsk('withdraw', name) === undefined) void this.#thread.channel.tell('withdraw', name)
+      },
+    }
+    this.#announced.set(name, announcement)
+    return announcement
+  }
+
+  on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
+    warnIfUnknown('on', event, this.#options.logger)
+    this.#events.on(event, listener as never)
+    if (event === 'stall') this.#sampleIfHeard()
+    else if (this.#thread.tryAsk('listen', event) === undefined) void this.#thread.channel.tell('listen', event)
+    return this
+  }
+
+  off<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
+    warnIfUnknown('off', event, this.#options.logger)
+    this.#events.off(event, listener as never)
+    this.#sampleIfHeard()
+    return this
+  }
+
+  async stop(options: StopOptions = {}): Promise<void> {
+    checkStop(options, this.#options.dir)
+    const { drain, timeoutMs, tasks } = options
+    this.#isStopping = true
+    // No job may start from now on. The thread knows the time limit, and sends it.
+    this.#app.finishJobs(Number.POSITIVE_INFINITY)
+    await this.#thread.channel.tell('stop', { drain, timeoutMs, tasks })
+    await this.#ended
+  }
+
+  async leave(options: LeaveOptions = {}): Promise<void> {
+    checkLeaveOptions(options)
+    if (this.#hasLeft) return
+    await this.#thread.channel.call('leave', { drain: options.drain, timeoutMs: options.timeoutMs })
+    this.#hasLeft = true
+    await this.#ended
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
+  }
+
+  async #awaitEnd(): Promise<unknown> {
+    const end = await this.#thread.channel.call('ended').catch((failure: unknown) => ({ failure, readings: this.#last }))
+    this.#last = end.readings
+    await Promise.all([this.#app.stop(AbortSignal.abort()), this.#thread.close()])
+    this.#sampleIfHeard()
+    return end.failure
+  }
+
+  #tell(event: keyof PeerEvents, value: unknown): void {
+    if (event === 'leader') this.#leadsInEvent = (value as PeerEvents['leader'][0]).leader === this.id
+    this.#events.tell(event, value as never)
+    this.#leadsInEvent = undefined
+  }
+
+  #sampleIfHeard(): void {
+    if (!this.#thread.ended.aborted && this.#events.listenerCount('stall') > 0) {
+      this.#stopSampling ??= sampleStalls(systemClock, this.#events)
+      return
+    }
+    this.#stopSampling?.()
+    this.#stopSampling = undefined
+  }
+}

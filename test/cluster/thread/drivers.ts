@@ -1,0 +1,14 @@
+// The drivers of a peer with a thread. Their functions run in that thread, so they can also end it.
+import { once } from 'node:events'
+import { BroadcastChannel } from 'node:worker_threads'
+import { inlineDriver } from '../../../lib/drivers/inline/inline-driver.js'
+import { processDriver } from '../../../lib/drivers/process/process-driver.js'
+
+const crashOnRequest = async (): Promise<void> => {
+  await once(new BroadcastChannel('crash') as unknown as EventTarget, 'message')
+  setImmediate(() => {
+    throw new Error('a fault in a driver')
+  })
+}
+
+export default [processDriver(), inlineDriver({ functions: { crashOnRequest } })]
