@@ -14,7 +14,15 @@ import { createQueue } from 'skein/queue'
 
 const { NAME, PORT, SKEIN_JOIN, SKEIN_LISTEN, SESSION_SECRET, MAILBOX = 'mailbox' } = process.env
 if (!SESSION_SECRET) throw new Error('set SESSION_SECRET to the same random text in every process')
-const peer = await createPeer({ name: NAME, dir: `.skein/${NAME}`, listen: SKEIN_LISTEN, join: SKEIN_JOIN, expect: 3 })
+// In its own thread, the peer keeps its leadership and its jobs while a request blocks the event loop.
+const peer = await createPeer({
+  name: NAME,
+  dir: `.skein/${NAME}`,
+  listen: SKEIN_LISTEN,
+  join: SKEIN_JOIN,
+  expect: 3,
+  thread: true,
+})
 
 peer.onLeader(async ({ signal, fence }) => {
   for (const folder of ['new', 'cur']) await mkdir(join(MAILBOX, folder), { recursive: true })

@@ -64,7 +64,12 @@ t.test('a peer and a client, blocked', async (t) => {
   })
 
   await t.test('refuse a state machine', async (t) => {
-    const machine = { apply: () => 0, snapshot: () => [], restore: () => undefined }
+    const machine = {
+      codec: { encode: Buffer.from, decode: String },
+      apply: () => 0,
+      snapshot: () => [],
+      restore: () => undefined,
+    }
     const refusal = { code: 'ERR_SKEIN_INVALID_OPTION', message: /cannot run with thread: true/ }
     for (const each of [peer, peer.namespace('shop')]) await t.rejects(each.replicate('m', machine as never), refusal)
     await t.rejects(createPeer({ thread: true, machines: { m: () => machine as never } }), refusal)

@@ -11,4 +11,5 @@ const crashOnRequest = async (): Promise<void> => {
   })
 }
 
+// biome-ignore lint/style/noDefaultExport: the option `drivers` reads the default export
 export default [processDriver(), inlineDriver({ functions: { crashOnRequest } })]
