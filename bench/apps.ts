@@ -6,6 +6,7 @@ import type { Commands } from './apps/app.js'
 import { type PutLoad, putsPerSecond } from './apps/loads.js'
 import { queueBacklogRows, queueIdleRows, queueLatencyRows, queueRateRows } from './apps/queues.js'
 import { takeoverRows } from './apps/takeover.js'
+import { blockRows, jobRows, killRows, memoryRows, putRows } from './apps/thread.js'
 import { EtcdCluster, etcdVersion } from './raft/etcd-cluster.js'
 import { EtcdTarget } from './raft/etcd-target.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, timesRival } from './report.js'
@@ -113,9 +114,15 @@ const parts = new Map(
     'queue-latency': () => queueLatencyRows(runs),
     'queue-backlog': () => queueBacklogRows(runs),
     'queue-idle': () => queueIdleRows(runs),
+    'thread-blocks': () => blockRows(runs),
+    'thread-kill': () => killRows(runs),
+    'thread-memory': memoryRows,
+    'thread-kv': () => putRows(runs),
+    'thread-jobs': () => jobRows(runs),
   }),
 )
-const named = (name: string) => (name === 'queue' ? [...parts.keys()].filter((each) => each.startsWith('queue-')) : name)
+const named = (name: string) =>
+  ['queue', 'thread'].includes(name) ? [...parts.keys()].filter((each) => each.startsWith(`${name}-`)) : name
 const chosen = only?.split(',').flatMap(named) ?? [...parts.keys()]
 if (!chosen.every((name) => parts.has(name))) throw new Error(`--only ${only}: expected some of ${[...parts.keys()].join(',')}`)
 const report = { machine: machine(), rows: [] as Row[] }

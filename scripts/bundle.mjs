@@ -81,6 +81,11 @@ export async function bundle(root) {
     entryNames: '[dir]/[name].bundle',
   }
   await build({ ...common(root), ...restarted, plugins: [withoutComments, bundling] })
+  const thread = {
+    entryPoints: ['test/coordination/faulty-network.ts'],
+    outfile: join(root, 'dist', 'test', 'coordination', 'skein-thread.js'),
+  }
+  await build({ ...common(root), ...thread, plugins: [withoutComments, bundling] })
   const types = join(out, 'types')
   const copied = new Set()
   for (const [name, source] of Object.entries(entries)) {

@@ -1,15 +1,18 @@
 /** An HTTP server with an embedded peer, or without skein if its options are null. Uses the package as it is published. */
 import { createServer } from 'node:http'
 import type { Peer } from '../../lib/index.js'
+import { block } from '../../test/support/block.js'
 import { lockTimesMs, type PutLoad, putsPerSecond } from './loads.js'
-import { hostMs } from './queue-loads.js'
+import { hostMs, jobsPerSecond, type QueueTarget, targetOf } from './queue-loads.js'
 
 process.on('disconnect', () => process.exit())
 createServer((_request, response) => response.end('ok')).listen(0, '127.0.0.1')
-const options = JSON.parse(process.argv[2]!)
-const published = new URL('../../npm/index.js', import.meta.url).href
-const peer: Peer = options && (await (await import(published)).createPeer(options))
+const given = JSON.parse(process.argv[2]!)
+const { entry = new URL('../../npm/index.js', import.meta.url).href, ...options } = given ?? {}
+const peer: Peer = given && (await (await import(entry)).createPeer(options))
+const queues = (): Promise<typeof import('../../lib/queue/index.js')> => import(new URL('queue.js', entry).href)
 
+let target: QueueTarget | undefined
 const jobTimesMs: number[] = []
 
 const commands = {
@@ -20,10 +23,31 @@ const commands = {
   puts: (load: PutLoad) => putsPerSecond((key, value) => peer.kv.put(key, value), load),
   /** Each job's data is the time at which it was added. */
   async timeJobs(name: string) {
-    const { createQueue }: typeof import('../../lib/queue/index.js') = await import(new URL('queue.js', published).href)
+    const { createQueue } = await queues()
     createQueue<number>(peer, name).work(({ data }) => void jobTimesMs.push(hostMs() - data), { concurrency: 10 })
   },
   jobTimes: () => jobTimesMs.splice(0),
+  async jobs(count: number) {
+    target ??= targetOf((await queues()).createQueue(peer, 'bench'))
+    return await jobsPerSecond(target, count)
+  },
+  /** Resolves with the time of the grant. */
+  acquire: (name: string) => peer.locks.acquire(name).then(hostMs),
+  /** Each block is a job, and runs while the app holds a lock. Counts lost locks and repeated jobs. */
+  async lossesInBlocks(blocks: number) {
+    const queue = (await queues()).createQueue(peer, 'blocks')
+    let [runs, lost] = [0, 0]
+    queue.work(() => {
+      runs++
+      block(15_000)
+    })
+    for (let count = 0; count < blocks; count++) {
+      await using lock = await peer.locks.acquire('blocks')
+      await (await queue.add(count)).result()
+      if (lock.signal.aborted) lost++
+    }
+    return lost + runs - blocks
+  },
   usage() {
     const { user, system } = process.cpuUsage()
     return { cpuMs: (user + system) / 1_000, megabytes: process.memoryUsage.rss() / 1e6 }

@@ -1,5 +1,6 @@
 /** The loads on a job queue, the same for skein and for its rival. */
 import { deferred } from '../../lib/base/deferred.js'
+import type { Queue } from '../../lib/queue/index.js'
 
 export const inFlight = 64
 export const sample = { to: 'user@example.com', subject: 'Welcome to the shop', template: 'welcome', user: 4_711 }
@@ -10,6 +11,19 @@ export interface QueueTarget {
   settled(): Promise<unknown>
   /** Called for each job. */
   handle: () => unknown
+}
+
+/** Starts a worker. */
+export function targetOf(queue: Queue<unknown>): QueueTarget {
+  const own: QueueTarget = {
+    add: () => queue.add(sample),
+    handle: () => undefined,
+    async settled() {
+      while ((await queue.status()).counts.active > 0);
+    },
+  }
+  queue.work(() => void own.handle(), { concurrency: inFlight })
+  return own
 }
 
 /** Each of 64 producers waits for its answer before it adds again. The time ends when the last job is completed. */

@@ -5,12 +5,12 @@ import { AppProcesses } from '../../test/coordination/app-processes.js'
 import { atMost, median, type Row, skipped, timesRival } from '../report.js'
 import type { Commands } from './app.js'
 import { hasRedis, startBullMq } from './bullmq.js'
-import { hostMs, inFlight, jobsPerSecond, type QueueTarget, sample } from './queue-loads.js'
+import { hostMs, inFlight, jobsPerSecond, sample, targetOf } from './queue-loads.js'
 
 const published = (entry: string) => import(new URL(`../../npm/${entry}.js`, import.meta.url).href)
 const { connect }: typeof import('../../lib/index.js') = await published('index')
 const { createQueue }: typeof import('../../lib/queue/index.js') = await published('queue')
-const rounded = (value: number): number => Math.round(value * 100) / 100
+export const rounded = (value: number): number => Math.round(value * 100) / 100
 const dayMs = 24 * 3_600_000
 
 async function startCluster() {
@@ -28,7 +28,7 @@ async function startCluster() {
 }
 
 /** Many short rounds in alternating order let both sides meet the same changes in the machine's speed. */
-async function inTurns(rounds: number, ...sides: readonly (() => Promise<number>)[]): Promise<number[][]> {
+export async function inTurns(rounds: number, ...sides: readonly (() => Promise<number>)[]): Promise<number[][]> {
   const figures = sides.map((): number[] => [])
   for (let round = 0; round < rounds; round++)
     for (const at of round % 2 === 0 ? [0, 1] : [1, 0]) figures[at]!.push(await sides[at]!())
@@ -40,15 +40,7 @@ export async function queueRateRows(runs: number): Promise<readonly Row[]> {
   if (!hasRedis()) return [skipped(figure, '≥ 1× rival', 'no redis-server')]
   await using cluster = await startCluster()
   await using rival = await startBullMq()
-  const { queue } = cluster
-  const own: QueueTarget = {
-    add: () => queue.add(sample),
-    handle: () => undefined,
-    async settled() {
-      while ((await queue.status()).counts.active > 0);
-    },
-  }
-  queue.work(() => void own.handle(), { concurrency: inFlight })
+  const own = targetOf(cluster.queue)
   const sides = [own, rival].map((target) => () => jobsPerSecond(target, 5_000))
   await inTurns(2, ...sides) // V8 compiles the hot code, and both sides reach their bound on completed jobs
   const [ours, theirs] = (await inTurns(3 * runs, ...sides)).map((rates) => Math.round(median(rates)))

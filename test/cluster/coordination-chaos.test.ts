@@ -1,8 +1,7 @@
 // Three managers and a worker as real processes, under each kind of fault. SKEIN_ROUNDS=10 repeats the faults.
 import t from 'tap'
-import { systemClock } from '../../lib/base/system.js'
-import { type App, AppProcesses } from '../coordination/app-processes.js'
-import { type Act, idleSince, violations } from '../coordination/history.js'
+import { type App, AppProcesses, resumed } from '../coordination/app-processes.js'
+import { violations } from '../coordination/history.js'
 import { jobViolations } from '../coordination/job-history.js'
 import type { Commands } from '../coordination/peer-process.js'
 import { eventually } from './support.js'
@@ -10,18 +9,6 @@ import { eventually } from './support.js'
 const leaseMs = 2_000
 const rounds = Number(process.env.SKEIN_ROUNDS ?? 1)
 t.setTimeout(rounds * 800_000)
-
-async function resumed(history: readonly Act[], after: string, without?: App<Commands>): Promise<void> {
-  const sinceMs = systemClock.now()
-  await eventually(`all work runs after ${after}`, async () => {
-    const idle = idleSince(
-      history.filter(({ node }) => node !== without?.id),
-      sinceMs,
-    )
-    if (idle.length > 0) throw new Error(`idle: ${idle.join(', ')}`)
-    return true
-  })
-}
 
 t.test(
   'holders never overlap, no time starts twice, and no job is lost or completed twice',

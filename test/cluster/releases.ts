@@ -13,13 +13,19 @@ import { connect } from '../../lib/index.js'
 import { freePort } from '../support/ports.js'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
-const archives = { first: 'skein-0.1.0.tgz', second: 'skein-0.4.0.tgz', secondData: 'release-2-data.tgz' }
+const archives = {
+  first: 'skein-0.1.0.tgz',
+  second: 'skein-0.4.0.tgz',
+  third: 'skein-0.5.0.tgz',
+  secondData: 'release-2-data.tgz',
+}
 const pathOf = (name: keyof typeof archives): string => join(root, '..', 'shared', 'releases', archives[name])
 
 /** Why the first release cannot be run here; false: it can. */
 export const withoutFirstRelease: string | false = existsSync(pathOf('first')) ? false : 'the build of release 0.1.0 is not here'
 export const withoutSecondRelease: string | false =
   existsSync(pathOf('second')) && existsSync(pathOf('secondData')) ? false : 'the build and data of release 0.4.0 are not here'
+export const withoutThirdRelease: string | false = existsSync(pathOf('third')) ? false : 'the build of release 0.5.0 is not here'
 
 export function unpack(name: keyof typeof archives, dir: string): void {
   mkdirSync(dir)
@@ -27,7 +33,7 @@ export function unpack(name: keyof typeof archives, dir: string): void {
   if (status !== 0) throw new Error(`tar: ${stderr.toString()}`)
 }
 
-export type Release = 'first' | 'second' | 'this'
+export type Release = 'first' | 'second' | 'third' | 'this'
 
 interface Ready {
   readonly id: string

@@ -5,10 +5,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { systemClock } from '../../lib/base/system.js'
 import { makeFoundingToken, type Status } from '../../lib/index.js'
 import { eventually } from '../cluster/support.js'
 import { freePorts } from '../support/ports.js'
-import type { Act } from './history.js'
+import { type Act, idleSince } from './history.js'
 import type { JobAct } from './job-history.js'
 
 type Callable = Record<string, (argument: never) => unknown>
@@ -61,9 +62,11 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
   readonly history: Act[] = []
   readonly jobHistory: JobAct[] = []
   readonly #program: URL
+  readonly #sharedOptions: object
   readonly #dir = mkdtempSync(join(tmpdir(), 'skein-apps-'))
 
-  constructor(program = new URL('./peer-process.bundle.js', import.meta.url)) {
+  constructor(program = new URL('./peer-process.bundle.js', import.meta.url), sharedOptions = {}) {
+    this.#sharedOptions = sharedOptions
     this.#program = program
   }
 
@@ -98,7 +101,10 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
 
   async fork(options: object | null): Promise<App<Commands>> {
     const app = new App<Commands>(() => {
-      const child = fork(this.#program, [JSON.stringify(options)], { execArgv: [], stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
+      const child = fork(this.#program, [JSON.stringify(options && { ...this.#sharedOptions, ...options })], {
+        execArgv: [],
+        stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
+      })
       createInterface({ input: child.stdout! }).on('line', (line) => {
         const act: Act | JobAct = JSON.parse(line)
         if ('job' in act) this.jobHistory.push(act)
@@ -126,4 +132,16 @@ export class AppProcesses<Commands extends Callable> implements AsyncDisposable 
     await Promise.all(this.apps.map((app) => app.kill()))
     rmSync(this.#dir, { recursive: true, force: true })
   }
+}
+
+export async function resumed(history: readonly Act[], after: string, without?: { readonly id: string }): Promise<void> {
+  const sinceMs = systemClock.now()
+  await eventually(`all work runs after ${after}`, async () => {
+    const idle = idleSince(
+      history.filter(({ node }) => node !== without?.id),
+      sinceMs,
+    )
+    if (idle.length > 0) throw new Error(`idle: ${idle.join(', ')}`)
+    return true
+  })
 }

@@ -25,8 +25,34 @@ export interface Recorder {
   readonly clock: Pick<Clock, 'after'>
   readonly leaseMs: number
   readonly stopped: AbortSignal
+  /** Has a function for each running holder, with which a blocked app goes on acting. */
+  readonly holders?: Set<() => void>
   nowMs(): number
   record(act: Act): void
+}
+
+/** @throws the signal's reason */
+export async function actInSteps(
+  { clock, nowMs, holders }: Omit<Recorder, 'record'>,
+  signal: AbortSignal,
+  steps: number,
+  record: (atMs: number) => void,
+): Promise<void> {
+  const act = (): void => {
+    // Read the time first. A pause between the check and the record must not date the act later.
+    const atMs = nowMs()
+    if (!signal.aborted) record(atMs)
+  }
+  holders?.add(act)
+  try {
+    for (let step = 0; step < steps; step++) {
+      act()
+      signal.throwIfAborted()
+      await pause(clock, 100, signal)
+    }
+  } finally {
+    holders?.delete(act)
+  }
 }
 
 /** Competes for every name until `stopped` aborts. */
@@ -38,13 +64,7 @@ export async function runWorkload(
   const work = async (name: string, { signal, fence }: Omit<Turn, 'node'>, steps: number, forMs?: number): Promise<void> => {
     const who = { name, node: app.id, fence: Number(fence), ...(forMs !== undefined && { forMs }) }
     record({ ...who, type: 'begin', atMs: nowMs() })
-    for (let step = 0; step < steps; step++) {
-      // Read the time first. A pause between the check and the record must not date the act later.
-      const atMs = nowMs()
-      signal.throwIfAborted()
-      record({ ...who, type: 'act', atMs })
-      await pause(clock, 100, signal)
-    }
+    await actInSteps(recorder, signal, steps, (atMs) => record({ ...who, type: 'act', atMs }))
   }
   app.onLeader((turn) => work('leader', turn, Number.POSITIVE_INFINITY), { leaseMs })
   for (const name of ['one', 'two']) app.singleton(name, (turn) => work(name, turn, Number.POSITIVE_INFINITY), { leaseMs })

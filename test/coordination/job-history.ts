@@ -1,7 +1,7 @@
 // A workload that adds and runs jobs and records that, and the judge of the record. Simulated and real processes share both.
 import { pause } from '../../lib/base/pause.js'
 import type { Queue } from '../../lib/queue/index.js'
-import type { Recorder } from './history.js'
+import { actInSteps, type Recorder } from './history.js'
 
 export interface JobAct {
   /** `added`: the cluster acknowledged the job. `act`: a handler saw that its signal had not aborted. */
@@ -43,13 +43,10 @@ export async function runJobs(queue: Queue<number>, recorder: JobRecorder): Prom
       const run = `${self}#${runs++}`
       // Staged first, so that every attempt that does not complete has writes to drop.
       commit([], [increment('completed'), increment(`job/${job}`)])
-      for (let steps = attempt === 1 && place % 11 === 10 ? Number.POSITIVE_INFINITY : 4; steps > 0; steps--) {
-        // Read the time first. A pause between the check and the record must not date the act later.
-        const atMs = nowMs()
-        signal.throwIfAborted()
-        record({ type: 'act', job, line: group ?? job, place, attempt, run, atMs })
-        await pause(clock, 100, signal)
-      }
+      const steps = attempt === 1 && place % 11 === 10 ? Number.POSITIVE_INFINITY : 4
+      await actInSteps(recorder, signal, steps, (atMs) =>
+        record({ type: 'act', job, line: group ?? job, place, attempt, run, atMs }),
+      )
       if (attempt === 1 && place % 5 === 4) throw new Error('the first attempt fails')
     },
     { concurrency: 3, leaseMs, stopMs: 200 },

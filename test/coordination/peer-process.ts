@@ -1,26 +1,28 @@
 // An app with an embedded peer. Its parent calls `commands` over IPC, and reads its history from stdout.
 import { writeSync } from 'node:fs'
+import type { Worker } from 'node:worker_threads'
 import { silentLogger } from '../../lib/base/logger.js'
 import { systemClock } from '../../lib/base/system.js'
 import type { Turn } from '../../lib/index.js'
-import { UdpSocket } from '../../lib/overlay/datagram/index.js'
-import { tcpTriage } from '../../lib/overlay/swim/index.js'
-import { everybody, LinkFaults, WsTransport } from '../../lib/overlay/transport/index.js'
 import { createPeerOver } from '../../lib/peer/peer.js'
+import { createPeerInThread } from '../../lib/peer/thread/threaded-peer.js'
 import { createQueue } from '../../lib/queue/index.js'
+import { block } from '../support/block.js'
+import { inject, network } from './faulty-network.js'
 import { type Act, runWorkload } from './history.js'
 import { counterPrefix, type JobAct, runJobs, type Tally } from './job-history.js'
 
 process.on('disconnect', () => process.exit())
-const faults = new LinkFaults()
-let wallShiftMs = 0
-const network = {
-  clock: { ...systemClock, wallMs: () => Date.now() + wallShiftMs },
-  transport: faults.over(new WsTransport({ clock: systemClock })),
-  datagrams: async (address: string) => faults.losing(await UdpSocket.bind(address)),
-  triage: faults.trying(tcpTriage(systemClock), systemClock),
+let thread: Worker | undefined
+process.once('worker', (worker) => (thread = worker))
+const options = { ...JSON.parse(process.argv[2]!), logger: silentLogger }
+const peer = await (options.thread
+  ? createPeerInThread(options, options.hangMs, new URL('./skein-thread.js', import.meta.url).href)
+  : createPeerOver(network, options))
+const holders = new Set<() => void>()
+const actAll = (): void => {
+  for (const act of holders) act()
 }
-const peer = await createPeerOver(network, { ...JSON.parse(process.argv[2]!), logger: silentLogger })
 const stopped = new AbortController()
 // The write is synchronous, so a kill loses nothing. All processes of a machine share the monotonic clock.
 const record = (act: Act | JobAct): void => void writeSync(1, `${JSON.stringify(act)}\n`)
@@ -30,15 +32,20 @@ const noMoreJobs = new AbortController()
 const commands = {
   status: () => peer.status(),
   invite: (role: 'manager' | 'worker') => peer.invite(role),
-  cut: () => faults.set(everybody, 'silent'),
-  heal: () => faults.heal(everybody),
-  shiftClock(byMs: number) {
-    wallShiftMs = byMs
-  },
+  cut: () => inject('cut'),
+  heal: () => inject('heal'),
+  shiftClock: (wallShiftMs: number) => inject({ wallShiftMs }),
+  /** Answers before the block begins. */
+  block: (forMs: number) => void setImmediate(block, forMs, actAll),
+  endThread: (blockMs: number) =>
+    void setImmediate(() => {
+      void thread?.terminate()
+      block(blockMs, actAll)
+    }),
   compete: (leaseMs: number) =>
-    void runWorkload(peer, { clock: systemClock, leaseMs, stopped: stopped.signal, nowMs: systemClock.now, record }),
+    void runWorkload(peer, { clock: systemClock, leaseMs, stopped: stopped.signal, nowMs: systemClock.now, record, holders }),
   runJobs(leaseMs: number) {
-    const recorder = { clock: systemClock, leaseMs, stopped: noMoreJobs.signal, nowMs: systemClock.now, record }
+    const recorder = { clock: systemClock, leaseMs, stopped: noMoreJobs.signal, nowMs: systemClock.now, record, holders }
     void runJobs(createQueue(peer, 'jobs'), { ...recorder, self: String(process.pid) })
   },
   addNoMoreJobs: () => noMoreJobs.abort(),

@@ -7,8 +7,9 @@ import { deferred } from '../../../lib/base/deferred.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { type Cluster, connect, createPeer } from '../../../lib/index.js'
 import { createQueue, type Job } from '../../../lib/queue/index.js'
+import { block, blockUntil } from '../../support/block.js'
 import { eventually } from '../support.js'
-import { block, blockUntil, drivers, start } from './support.js'
+import { drivers, start } from './support.js'
 
 t.setTimeout(300_000)
 const leaseMs = 600_000

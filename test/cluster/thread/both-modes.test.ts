@@ -18,8 +18,9 @@ import {
   type Turn,
 } from '../../../lib/index.js'
 import { createQueue } from '../../../lib/queue/index.js'
+import { block } from '../../support/block.js'
 import { eventually, freshDir } from '../support.js'
-import { block, drivers, start } from './support.js'
+import { drivers, start } from './support.js'
 
 type Data = string | number | boolean | undefined | Uint8Array | readonly Data[]
 /** True if a value of this type arrives in the thread as it is. */

@@ -9,20 +9,3 @@ export async function start(t: Teardown, options: PeerOptions): Promise<Peer> {
   t.teardown(() => peer.stop())
   return peer
 }
-
-/** Blocks the event loop until the condition holds. Returns false after a minute. */
-export function blockUntil(holds: () => boolean): boolean {
-  for (const endMs = performance.now() + 60_000; performance.now() < endMs; ) {
-    if (holds()) return true
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
-  }
-  return false
-}
-
-export function block(forMs: number, meanwhile?: () => void): void {
-  const endMs = performance.now() + forMs
-  blockUntil(() => {
-    meanwhile?.()
-    return performance.now() >= endMs
-  })
-}

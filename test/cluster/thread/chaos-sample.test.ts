@@ -1,0 +1,7 @@
+import t from 'tap'
+import { play } from './chaos.js'
+
+t.setTimeout(300_000)
+t.test('a leader that is cut off during a block never overlaps with its successor', { timeout: 300_000 }, (t) =>
+  play(t, [['cut in a block', 'leader']], 0),
+)

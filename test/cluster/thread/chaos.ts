@@ -1,0 +1,63 @@
+// Real processes with threads. A blocked app goes on reading its signals, and records each that has not aborted.
+import type { Test } from 'tap'
+import { type App, AppProcesses, resumed } from '../../coordination/app-processes.js'
+import { violations } from '../../coordination/history.js'
+import { jobViolations } from '../../coordination/job-history.js'
+import type { Commands } from '../../coordination/peer-process.js'
+import { eventually } from '../support.js'
+
+type Victim = App<Commands>
+
+interface Fault {
+  inject(app: Victim): unknown
+  /** Called once the others have taken over. Absent if the victim keeps its work. */
+  repair?(app: Victim): unknown
+}
+
+const [leaseMs, hangMs] = [2_000, 8_000]
+const compete = (app: Victim) => app.call('compete', leaseMs).then(() => app.call('runJobs', leaseMs))
+const restart = (app: Victim) => app.start().then(() => compete(app))
+
+export const faults = {
+  block: { inject: (app) => app.call('block', 1.5 * leaseMs).then(() => app.call('status')) },
+  hang: { inject: (app) => app.call('block', 2 * hangMs), repair: (app) => app.call('status') },
+  kill: { inject: (app) => app.kill(), repair: restart },
+  pause: { inject: (app) => app.signal('SIGSTOP'), repair: (app) => app.signal('SIGCONT') },
+  cut: { inject: (app) => app.call('cut'), repair: (app) => app.call('heal') },
+  'kill in a block': { inject: (app) => app.call('block', hangMs).then(() => app.kill()), repair: restart },
+  'pause in a block': {
+    inject: (app) => app.call('block', hangMs).then(() => app.signal('SIGSTOP')),
+    repair: (app) => app.signal('SIGCONT'),
+  },
+  'cut in a block': {
+    inject: (app) => app.call('cut').then(() => app.call('block', 3 * leaseMs)),
+    repair: (app) => app.call('heal'),
+  },
+  'end of the thread in a block': {
+    inject: (app) => app.call('endThread', 2 * leaseMs),
+    repair: (app) => app.kill().then(() => restart(app)),
+  },
+} satisfies Record<string, Fault>
+
+/** Each step is a fault, and the name whose holder it hits. */
+export async function play(t: Test, steps: readonly (readonly [keyof typeof faults, string])[], workers: number): Promise<void> {
+  await using cluster = new AppProcesses<Commands>(undefined, { thread: true, hangMs })
+  const { apps, history } = cluster
+  await cluster.startManagers()
+  while (apps.length < 3 + workers) await cluster.add('worker')
+  for (const app of apps) await compete(app)
+  for (const [fault, duty] of steps) {
+    await resumed(history, `the step before a ${fault}`)
+    const holder = history.findLast(({ name, type }) => name === duty && type === 'begin')
+    const [victim, { inject, repair }] = [apps.find(({ id }) => id === holder?.node)!, faults[fault] as Fault]
+    await inject(victim)
+    if (repair !== undefined) await resumed(history, `a ${fault} of the holder of ${duty}`, victim)
+    await repair?.(victim)
+    await cluster.leader()
+  }
+  for (const app of apps) await app.call('addNoMoreJobs')
+  const tally = await eventually('the queue runs empty', () => apps[0]!.call('tally'))
+  t.same(violations(history), [])
+  t.same(jobViolations(cluster.jobHistory, tally), [])
+  t.ok(tally.completed.length > 0)
+}

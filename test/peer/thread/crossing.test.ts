@@ -1,0 +1,74 @@
+import { deepStrictEqual } from 'node:assert'
+import fc from 'fast-check'
+import t from 'tap'
+import { deferred } from '../../../lib/base/deferred.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { systemClock } from '../../../lib/base/system.js'
+import { watchHangs } from '../../../lib/peer/thread/hang-watch.js'
+import { Outbox } from '../../../lib/peer/thread/outbox.js'
+import type { Notice } from '../../../lib/peer/thread/protocol.js'
+import { pack, packError, unpack } from '../../../lib/peer/thread/values.js'
+
+const crossed = (value: unknown): unknown => unpack(structuredClone(pack(value)))
+
+t.test('values keep their types across the port', async (t) => {
+  const bytes = fc.uint8Array()
+  const values = [
+    fc.string(),
+    fc.double(),
+    fc.bigInt(),
+    fc.constantFrom(null, undefined, 'buffer'),
+    fc.date({ noInvalidDate: true }),
+    bytes,
+    bytes.map((each) => Buffer.from(each)),
+  ]
+  const anything = fc.anything({ values, key: fc.constantFrom('a', 'b', '__proto__', 'toString'), withMap: true, withSet: true })
+  t.doesNotThrow(() =>
+    fc.assert(
+      fc.property(anything, (value) => deepStrictEqual(crossed(value), value)),
+      { seed: 1, numRuns: 300 },
+    ),
+  )
+})
+
+t.test('an error keeps its class, code, detail, cause and stack', async (t) => {
+  const cause = Object.assign(new TypeError('below'), { code: 'EIO' })
+  const error = new SkeinError('ERR_SKEIN_INVALID_OPTION', 'above', { option: 'a', got: Buffer.from('b') }, { cause })
+  const copy = crossed(error) as SkeinError
+  t.doesNotThrow(() => deepStrictEqual([copy, copy.cause, copy.stack], [error, cause, error.stack]))
+  Object.assign(cause, { error })
+  t.throws(() => pack(error), { message: 'a value contains itself' })
+  t.has(unpack(packError(error)), { message: 'above' })
+})
+
+t.test('what waits for a blocked app is bounded, and the newest event arrives', async (t) => {
+  const [woken, got] = [deferred(), [] as Notice[]]
+  const outbox = new Outbox((notices) => woken.promise.then(() => void got.push(...notices)))
+  for (let value = 1; value <= 30_000; value++) {
+    outbox.push({ type: 'event', event: 'member', value })
+    outbox.push({ type: 'log', level: 'debug', fields: {}, words: 'noise' })
+  }
+  woken.resolve()
+  await outbox.sent
+  t.equal(got.length, 10_002)
+  t.has(got.slice(-2), [{ value: 30_000 }, { level: 'warn', fields: { dropped: 49_999 } }])
+})
+
+t.test('an app hangs once a ping is unanswered for hangMs, and runs again with the answer', async (t) => {
+  const states: string[] = []
+  let [tick, answer] = [(): void => undefined, deferred()]
+  const clock = { ...systemClock, every: (_: number, act: () => void) => (tick = act) }
+  watchHangs({ clock, hangMs: 60_000, ping: () => answer.promise, changed: (state) => void states.push(state) })
+  for (const [seconds, expected] of [
+    [60, []],
+    [60, []],
+    [61, ['hangs', 'runs']],
+    [500, ['hangs', 'runs']],
+  ] as const) {
+    answer = deferred()
+    for (let count = 0; count < seconds; count++) tick()
+    answer.resolve()
+    await answer.promise
+    t.same(states.splice(0), expected)
+  }
+})
