@@ -6,6 +6,7 @@ interface HangWorld {
   readonly hangMs: number
   /** Resolves in a turn of the app's event loop. */
   ping(): Promise<void>
+  /** A hang is reported again after each `hangMs`. */
   changed(state: 'hangs' | 'runs'): void
 }
 
@@ -15,7 +16,7 @@ export function watchHangs({ clock, hangMs, ping, changed }: HangWorld): void {
   const ticksMax = Math.ceil(hangMs / everyMs)
   let unanswered = 0
   clock.every(everyMs, () => {
-    if (unanswered === ticksMax) changed('hangs')
+    if (unanswered > 0 && unanswered % ticksMax === 0) changed('hangs')
     if (unanswered++ > 0) return
     void ping().then(() => {
       if (unanswered > ticksMax) changed('runs')

@@ -23,7 +23,7 @@ export class Host {
   readonly outbox = new Outbox((notices) => this.channel.tell('notices', notices))
   readonly leases = new Map<number, Upkeep>()
   readonly logger: Logger
-  /** Called when `whyHung` has changed. */
+  /** Called when `whyHung` has changed, and after each `hangMs` of a hang. */
   readonly hangObservers = new Set<() => void>()
   /** Undefined unless the app hangs. */
   whyHung: string | undefined

@@ -28,6 +28,7 @@ export class HostedPeer implements RemoteApp, Holders {
       typeof options[name] === 'function' ? () => channel.call('run', name) as Promise<string> : options[name]
     const own = { ...options, logger, signal, join: inApp('join'), passphrase: inApp('passphrase') }
     const peer = await startPeer(network === undefined ? {} : (await import(network)).network, own, this)
+    this.#host.hangObservers.add(() => this.#handOverIfHung())
     this.#serveMembers(peer)
     this.#serveEndpoints(peer, started(this.#state, 'peer'))
     return this.#readings(peer)
@@ -63,6 +64,11 @@ export class HostedPeer implements RemoteApp, Holders {
     if (host.whyHung !== undefined) hung.resolve(false)
     this.hasLeaderWork = await Promise.race([host.channel.call('stopHolders', undefined, deserted), hung.promise])
     host.loseLeases('the peer has stopped')
+  }
+
+  /** No other peer runs leader work while this peer leads. */
+  #handOverIfHung(): void {
+    if (this.#host.whyHung !== undefined) void this.#state?.usableManager?.handOver()
   }
 
   #serveMembers(peer: Peer): void {

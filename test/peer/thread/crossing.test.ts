@@ -63,7 +63,7 @@ t.test('an app hangs once a ping is unanswered for hangMs, and runs again with t
     [60, []],
     [60, []],
     [61, ['hangs', 'runs']],
-    [500, ['hangs', 'runs']],
+    [150, ['hangs', 'hangs', 'runs']],
   ] as const) {
     answer = deferred()
     for (let count = 0; count < seconds; count++) tick()
