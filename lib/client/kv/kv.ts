@@ -63,7 +63,7 @@ export function kvOver(
     const head = headOf(name, o, putOptions)
     warnings.bareNumber(name, o, 'ttlMs')
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
-    const params = readParams('kv.put', { key, value: toBytes(value), ...conditionOf(o) }, name)
+    const params = readParams('kv.put', { key, value: ownBytes(value), ...conditionOf(o) }, name)
     if (ttlMs === undefined && ephemeral === false) return await caller.call('kv.put', params, head)
     checkPutWithLifetime(name, params, ttlMs, ephemeral)
     const write = { key, value: params.value, ephemeral, ...(ttlMs !== undefined && { ttlMs }) }
@@ -158,7 +158,7 @@ function checkOf(check: KeyCheck, at: number): unknown {
       `kv.transaction: ${path}: expected { key, version }, { key, version: 'absent' } or { key, value }`,
       undefined,
     )
-  return { key, version, value: value === undefined ? undefined : toBytes(value) }
+  return { key, version, value: value === undefined ? undefined : ownBytes(value) }
 }
 
 function writeOf(write: KeyWrite, at: number): WireWrite {
@@ -175,7 +175,7 @@ function writeOf(write: KeyWrite, at: number): WireWrite {
     throw invalidOption(path, `kv.transaction: ${path}: expected { key, value } or { key, delete: true }`, undefined)
   if (typeof ephemeral !== 'boolean')
     throw invalidOption('ephemeral', `kv.transaction: ${path}.ephemeral: expected true or false`, ephemeral)
-  return { key, value: toBytes(value), ...(ttlMs !== undefined && { ttlMs }) }
+  return { key, value: ownBytes(value), ...(ttlMs !== undefined && { ttlMs }) }
 }
 
 function isEphemeral(write: KeyWrite): boolean {
@@ -184,4 +184,9 @@ function isEphemeral(write: KeyWrite): boolean {
 
 function conditionOf<T>(o: { readonly ifVersion?: T | undefined } | undefined): { readonly ifVersion?: T } {
   return o?.ifVersion === undefined ? {} : { ifVersion: o.ifVersion }
+}
+
+/** A call may be encoded late, or again for a retry, and the app may have reused its buffer by then. */
+function ownBytes(value: Uint8Array | string): Uint8Array {
+  return value instanceof Uint8Array ? Buffer.from(value) : toBytes(value)
 }

@@ -88,7 +88,7 @@ for (const thread of [false, true]) {
       await t.test(`keys, topics, locks, duties and queues of a ${name}`, async (t) => {
         const bytes = Buffer.from([0, 255, 128])
         const written = cluster.kv.put(name, bytes)
-        if (thread) bytes.fill(7)
+        bytes.fill(7)
         await written
         t.same([...((await cluster.kv.get(name))?.value ?? [])], [0, 255, 128], 'a buffer may be reused at once')
         const versions = await Promise.all(Array.from({ length: 300 }, (_, at) => cluster.kv.put(name, String(at))))
