@@ -133,6 +133,8 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     for (const { link } of lessons.flatMap((lesson) => (lesson.contrast ? [lesson, lesson.contrast] : [lesson]))) {
       await page.goto(`${url}${link}&present=1`)
       t.same(await page.evaluate(walkThroughSlides), [], link)
+      const lesson = lessons.find((each) => each.link === link)
+      if (lesson) t.match(await page.evaluate('location.hash'), `at=${lesson.askedAtMs}&`, 'the answer stands over its moment')
     }
     t.match(await page.textContent('output'), /^Election Safety is broken.*already voted for S1/)
     await page.keyboard.press('ArrowLeft')

@@ -162,6 +162,23 @@ t.test('a lesson pauses at its captions and where a property breaks, and other r
   t.equal(tellingOf(lesson, { ...parseLink(link), script: [] }), undefined, 'a changed run gets no captions')
 })
 
+t.test('each question stands over the moment that it asks about', async (t) => {
+  const asked = (number: number) => play(number, { atMs: lessons[number]!.askedAtMs })
+  const terms = (number: number) => asked(number).views.map(({ term }) => term)
+  t.same([asked(0).leaders, asked(0).requests[0]], [[], 'x=1 at S2: done'])
+  t.same(asked(1).stored, ['x=1,x=2', 'x=1,x=2', 'x=1', '', ''])
+  t.same([asked(2).leaders, terms(2)], [[], [1, 1, 1, 1]])
+  t.same([asked(3).leaders, asked(3).stored[0]], [['S1 in 1', 'S3 in 2'], 'x=1'])
+  t.same([asked(4).leaders, terms(4)[2], asked(4).stored], [[], 2, ['x=1', 'x=1', '']])
+  t.same([asked(5).stored[1], terms(5)], ['', [1, 1, 1]])
+  t.same([asked(6).leaders, asked(6).applied[0], asked(6).requests.length], [['S1 in 1', 'S2 in 2'], '', 3])
+  t.same(terms(7), [1, 1, 1])
+  t.match(asked(8).notes, /S3 installs/)
+  t.same([asked(9).leaders, asked(9).views.length], [['S1 in 1'], 5])
+  t.same(asked(10).stored, ['x=1', 'x=1', 'x=1', '', ''])
+  t.same([asked(11).leaders, terms(11)], [[], [1, 1, 1]])
+})
+
 t.test('every lesson is in docs/guides/lessons.md, and only the fifth breaks a property', async (t) => {
   const page = readFileSync(new URL('../../../docs/guides/lessons.md', import.meta.url), 'utf8')
   for (const [at, lesson] of lessons.entries()) {

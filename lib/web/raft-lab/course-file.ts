@@ -46,7 +46,18 @@ export function parseCourse(text: string, file: string): Course {
 }
 
 function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
-  const { required, optional } = value.fields(['id', 'title', 'story', 'question', 'answer', 'link', 'end', 'rule', 'moments'])
+  const { required, optional } = value.fields([
+    'id',
+    'title',
+    'story',
+    'question',
+    'answer',
+    'asked',
+    'link',
+    'end',
+    'rule',
+    'moments',
+  ])
   const id = readId(required('id'), earlier)
   const link = { ...readLink(required('link')), lesson: id }
   const lastMs = Math.max(link.atMs, link.script.at(-1)?.atMs ?? 0)
@@ -79,6 +90,7 @@ function readLesson(value: YamlValue, earlier: readonly Lesson[]): Lesson {
   return {
     id,
     title: required('title').text(charactersMax.title),
+    askedAtMs: readTime(optional('asked'), link.atMs, endMs) ?? endMs,
     question: optional('question')?.text(charactersMax.text) ?? '',
     answer: optional('answer')?.text(charactersMax.text) ?? '',
     ...telling(startsOff ? 'off' : 'on'),

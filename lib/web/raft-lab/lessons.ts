@@ -15,6 +15,8 @@ export interface Telling {
 export interface Lesson extends Telling {
   readonly id: string
   readonly title: string
+  /** The moment of the run that the question and the answer speak of. */
+  readonly askedAtMs: number
   readonly question: string
   readonly answer: string
   /** The name of the rule that the lesson is about. */
@@ -34,6 +36,7 @@ const outlines: readonly Outline[] = [
     endMs: 2300,
     story:
       'Three servers must keep the same list of writes, the log, even if one of them fails. They start with empty logs and no leader.',
+    askedAtMs: 1400,
     question: 'The client was told that x=1 is done, and then the leader crashed. Why was the write safe?',
     answer:
       'A majority had the entry on disk. A new leader needs the votes of a majority, so one of its voters has the entry. That voter refuses any candidate that lacks it (§3.6).',
@@ -44,6 +47,7 @@ const outlines: readonly Outline[] = [
     link: '#seed=1&servers=5&script=0:timeout:1,400:crash:4,400:crash:5,450:propose:1,800:crash:3,850:propose:1,1500:restart:3&at=350&lesson=1',
     endMs: 2100,
     story: 'Two of five servers crash, and x=1 still commits. A third crashes, and x=2 has to wait until that server returns.',
+    askedAtMs: 1200,
     question: 'S1 and S2 both have x=2 on disk. Why is that not enough?',
     answer:
       'S1 cannot tell a crash from a partition. The other three could elect a leader that never saw x=2. Any two majorities share a server, so every election involves a server that has each committed entry (§3.5, §3.6).',
@@ -61,6 +65,7 @@ const outlines: readonly Outline[] = [
     link: '#seed=1&servers=4&script=100:timeout:1,100:timeout:2,110:delay:3,110:delay:5&at=50&lesson=2',
     endMs: 1300,
     story: 'S1 and S2 time out together and get two votes each. Term 1 ends without a leader. Watch which timer runs out next.',
+    askedAtMs: 540,
     question: 'What would happen if every server used the same timeout?',
     answer:
       'The candidates would time out together again and could split the vote forever. With random timeouts, one server usually collects its votes before another starts (§3.4).',
@@ -78,6 +83,7 @@ const outlines: readonly Outline[] = [
     endMs: 2000,
     story:
       'A partition leaves S1 with a minority. The others elect S3, and both leaders accept a write. Then the partition heals.',
+    askedAtMs: 1030,
     question: 'Two servers lead at once. Why does Election Safety hold, and what happens to x=1?',
     answer:
       'They lead different terms, and only S3 can reach a majority. S1 steps down when it sees term 2. Its x=1 was never committed or confirmed to the client, and is overwritten (§3.3, §3.5).',
@@ -95,6 +101,7 @@ const outlines: readonly Outline[] = [
     link: '#seed=1&servers=3&script=0:timeout:1,400:crash:3,450:propose:1,800:crash:1,800:restart:3,900:timeout:3,1200:timeout:2&at=350&lesson=4',
     endMs: 1900,
     story: 'S3 is down while x=1 commits. Then the leader crashes, and S3 is the first to ask for votes.',
+    askedAtMs: 990,
     question: 'S3 has the highest term. Why does S2 refuse to vote for it?',
     answer:
       'A voter compares the last entries of both logs, first by term and then by index. S3 lacks the committed x=1 and would overwrite it as leader (§3.6.1).',
@@ -111,6 +118,7 @@ const outlines: readonly Outline[] = [
     link: '#seed=1&servers=3&script=0:hold,0:split:3,0:timeout:1,300:propose:1,600:split:1,600:wipe:2,600:mend:2:3,700:timeout:3,1000:propose:3&at=250&lesson=5',
     endMs: 1400,
     story: 'S2 elects S1 and stores x=1. Then S2 loses its disk, and S3 asks for its vote. Watch the lamps.',
+    askedAtMs: 790,
     question: 'Which promises did S2 break? How should a server return after losing its disk?',
     answer:
       'S2 voted twice in term 1 and forgot an entry that it had acknowledged. A server that lost its disk must join as a new member with a new id (§3.8).',
@@ -129,6 +137,7 @@ const outlines: readonly Outline[] = [
     endMs: 1500,
     story:
       'S1 is cut off and still believes that it leads. S2 takes over and commits x=1. A client then reads from each of them.',
+    askedAtMs: 1030,
     question: 'A read changes nothing. Why does S1 not answer from its own state?',
     answer:
       'The answer would miss x=1, a write that has already completed. A leader first confirms with a round of heartbeats that a majority still follows it (§6.4).',
@@ -145,6 +154,7 @@ const outlines: readonly Outline[] = [
     link: '#seed=1&servers=3&script=0:timeout:1,500:split:3,2200:heal&prevote=1&at=450&lesson=7',
     endMs: 2700,
     story: 'S3 is cut off and keeps timing out, but its term stays at 1. When S3 returns, S1 is still the leader.',
+    askedAtMs: 1940,
     question: 'Switch pre-vote off and play the lesson again. What changes?',
     answer:
       'S3 raises its term at every timeout, and on its return that term deposes a healthy leader. With pre-vote, a server raises its term only after a majority has offered to vote for it (§9.6).',
@@ -161,6 +171,7 @@ const outlines: readonly Outline[] = [
     link: '#seed=1&servers=3&script=0:timeout:1,400:crash:3,450:propose:1,500:propose:1,550:propose:1,900:snapshot:1,1000:restart:3&at=350&lesson=8',
     endMs: 1700,
     story: 'S3 misses three writes. The leader compacts its log before S3 returns.',
+    askedAtMs: 1300,
     question: 'Why does a snapshot record the index and term of its last entry?',
     answer:
       'The next append names the entry before it, and the follower must check that entry. The snapshot has replaced the entry, so the snapshot supplies its index and term (§5.1).',
@@ -178,6 +189,7 @@ const outlines: readonly Outline[] = [
     endMs: 2000,
     story:
       'S4 and S5 join as learners, and both are proposed as voters. The second change is refused. Then a partition splits the cluster, and each side holds an election.',
+    askedAtMs: 1200,
     question: 'What could go wrong if three voters became five in one step?',
     answer:
       'Servers switch at different moments. Two of the old three and three of the new five could elect separate leaders. With one change at a time, old and new majorities always overlap (§4.1).',
@@ -195,10 +207,11 @@ const outlines: readonly Outline[] = [
     link: '#seed=1&servers=5&script=0:hold,0:timeout:1,400:split:1:2,400:propose:1,600:crash:1,600:timeout:5,750:split:5,800:crash:5,900:heal,900:cut:1:4,900:restart:1,950:timeout:1,1150:timeout:1,1510:cut:1:3,1700:crash:1,1800:heal,1800:restart:5,1850:timeout:5,2050:timeout:5&at=350&lesson=10',
     endMs: 2900,
     story:
-      'S1 writes x=1 in term 1, and S5 writes a different entry 2 in term 2. In term 3, S1 copies x=1 to a majority, but does not commit it. Then S5 returns.',
+      'S1 writes x=1 in term 1, and S5 writes a different entry 2 in term 2. In term 3, S1 copies x=1 to a majority. Then S5 returns.',
+    askedAtMs: 1600,
     question: 'At 1.60 s, three of five servers hold x=1. Why would committing it be wrong?',
     answer:
-      'The log of S5 ends in a newer term than the logs of S3 and S4, so S5 can still win and overwrite x=1. The entry is safe only once a majority also has an entry of term 3 (§3.6.2, figure 3.7).',
+      'The log of S5 ends in a newer term than the logs of S3 and S4, so S5 can still win and overwrite x=1. The entry is safe only once a majority also has an entry of term 3 (§3.6.2; Figure 8 of the paper).',
     rule: rules['current-term'].title,
     contrast: {
       link: '#seed=1&servers=5&script=0:hold,0:timeout:1,400:split:1:2,400:propose:1,600:crash:1,600:timeout:5,750:split:5,800:crash:5,900:heal,900:cut:1:4,900:restart:1,950:timeout:1,1150:timeout:1,1510:cut:1:3,1700:crash:1,1800:heal,1800:restart:5,1850:timeout:5,2050:timeout:5&off=current-term&at=350&lesson=10',
@@ -213,6 +226,7 @@ const outlines: readonly Outline[] = [
     link: '#seed=1&servers=3&script=0:hold,0:cut:1:2,100:timeout:1,100:timeout:2&at=50&lesson=11',
     endMs: 220,
     story: 'S1 and S2 cannot reach each other and time out together. Both ask S3 for its vote in term 1.',
+    askedAtMs: 190,
     question: 'Both candidates have an up-to-date log. Why may S3 not vote for both?',
     answer:
       'Any two majorities share a server. If that server votes only once in a term, only one candidate can collect a majority in that term (§3.4).',

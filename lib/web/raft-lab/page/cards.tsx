@@ -20,6 +20,7 @@ export function LessonCard({ player }: Props) {
             <p>{lesson.answer}</p>
           </details>
         )}
+        {quiz.length > 0 && telling === lesson && <Button onUse={() => player.showAskedMoment()}>Show that moment</Button>}
         <ContrastButton player={player} />
       </div>
     </section>

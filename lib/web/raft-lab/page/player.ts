@@ -83,7 +83,7 @@ export class Player {
 
   /** Whether the lesson's run has nothing more to show. */
   get #isTold(): boolean {
-    return this.timeline.cluster.nowMs >= (this.telling?.endMs ?? Infinity)
+    return this.epilogue > 0 || this.timeline.cluster.nowMs >= (this.telling?.endMs ?? Infinity)
   }
 
   get #startMs(): number {
@@ -157,7 +157,7 @@ export class Player {
     if (this.isFinished) return
     this.notice = ''
     if (!this.isPlaying) this.previousMomentMs = nowMs
-    if (this.#isTold) this.epilogue++
+    if (this.#isTold) this.#turnTo(this.epilogue + 1)
     else if (!this.isPlaying && !reducedMotion.matches) this.toggle()
     else {
       this.#playTo(nowMs + skipMaxMs)
@@ -168,7 +168,7 @@ export class Player {
 
   /** Returns to the previous key moment. */
   back(): void {
-    if (this.epilogue > 0) this.epilogue--
+    if (this.epilogue > 0) this.#turnTo(this.epilogue - 1)
     else {
       this.#stop()
       this.timeline.seek(Math.max(0, this.timeline.cluster.nowMs - stepMs))
@@ -182,6 +182,7 @@ export class Player {
     if (this.isPlaying) this.#stop()
     else {
       this.isPlaying = true
+      this.epilogue = 0
       this.#requestFrame(performance.now())
     }
     this.save()
@@ -199,6 +200,11 @@ export class Player {
     this.#stop()
     this.timeline.seek(toMs)
     this.#show()
+  }
+
+  showAskedMoment(): void {
+    this.scrub(this.lesson!.askedAtMs)
+    this.save()
   }
 
   fork(): void {
@@ -307,7 +313,14 @@ export class Player {
   #pause(): void {
     this.#stop()
     const { cluster, link } = this.timeline
-    if (link.isPresenting && this.#isTold && !this.isFinished && this.moment?.atMs !== cluster.nowMs) this.epilogue = 1
+    if (link.isPresenting && this.#isTold && !this.isFinished && this.moment?.atMs !== cluster.nowMs) this.#turnTo(1)
+  }
+
+  /** The question and the answer stand over the moment that they speak of. The slide before them is the end of the run. */
+  #turnTo(epilogue: number): void {
+    const { askedAtMs, endMs } = this.lesson!
+    this.epilogue = epilogue
+    this.timeline.seek(epilogue > 0 ? askedAtMs : endMs)
   }
 
   #stop(): void {
