@@ -18,6 +18,8 @@ export interface Message {
   readonly json: string
   /** For a reply, that of its request. */
   readonly rpc: Rpc
+  /** The term in the message itself; 0 in an RPC that the paper does not have. */
+  readonly term: number
   /** Undefined for a request. */
   readonly replyTo: Message | undefined
   /** A reply that grants or acknowledges. */
@@ -49,6 +51,8 @@ export type Trial =
   | { readonly kind: 'settle'; readonly servers: readonly number[] }
   /** A server keeps receiving a message that must not hold back its election. */
   | { readonly kind: 'pester'; readonly message: MessageName }
+  /** A leader receives a message without a newer term, and must lead on. */
+  | { readonly kind: 'disturb'; readonly message: MessageName }
 
 export type Action<Kind = Step | Trial> = Kind & { readonly id: number }
 

@@ -1,7 +1,7 @@
 import type { Findings } from './findings.js'
 import type { Judge } from './judge.js'
 import type { Leadership } from './leaders.js'
-import { commandOf, numberOf, snapshotOf } from './rpc.js'
+import { commandOf, numberOf, type Rpc, snapshotOf } from './rpc.js'
 import { show } from './show.js'
 
 /** The servers' state machines. Judges what they are given, and what leaders declare committed. */
@@ -12,6 +12,10 @@ export class Commits {
   readonly #findings: Findings
   readonly #lastApplied = new Map<number, number>()
   readonly #applied = new Map<number, { readonly number: number; readonly by: number }>()
+  /** The least that each follower's commitIndex can be. */
+  readonly #leastCommitted = new Map<number, number>()
+  /** For each server and snapshot, the request that has brought it, if only deposed leaders have. */
+  readonly #staleOffers = new Map<`${number} ${number}`, Rpc | undefined>()
 
   constructor(judge: Judge, findings: Findings) {
     this.#judge = judge
@@ -24,10 +28,36 @@ export class Commits {
 
   restarted(id: number): void {
     this.#lastApplied.delete(id)
+    this.#leastCommitted.delete(id)
+  }
+
+  /** A request arrives at a server whose term is at least `term`. */
+  arrived(id: number, rpc: Rpc, term: number): void {
+    const least = this.#leastCommitted.get(id) ?? 0
+    // Step 5 of appendEntries, taken by its letter, lowers commitIndex to the end of a short request. A snapshot may do the same.
+    if (rpc.leaderCommit > least || rpc.kind === 'installSnapshot') this.#leastCommitted.set(id, Math.min(least, rpc.lastIndex))
+    if (rpc.kind !== 'installSnapshot') return
+    if (rpc.term >= term) this.mayRestore(id, rpc.index)
+    else if (!this.#staleOffers.has(`${id} ${rpc.index}`)) this.#staleOffers.set(`${id} ${rpc.index}`, rpc)
+  }
+
+  mayRestore(id: number, index: number): void {
+    this.#staleOffers.set(`${id} ${index}`, undefined)
+  }
+
+  requested(id: number, to: number, { term, leaderCommit, lastIndex }: Rpc): void {
+    const least = this.#leastCommitted.get(id) ?? 0
+    // A leader may tell a follower no more than the follower has, or gets with this request.
+    const mayBeCapped = leaderCommit >= lastIndex || leaderCommit <= (this.#judge.leaders.of(term)?.acknowledged.get(to) ?? 0)
+    if (leaderCommit < least && !mayBeCapped && term === this.#judge.of(id).leaderTerm) {
+      const words = `S${id} sends the leaderCommit ${leaderCommit}, although it has applied index ${least}`
+      this.#findings.brokeRule('commit-index', `${words}. Take leaderCommit only if it is above commitIndex`)
+    }
+    this.#declared(id, term, leaderCommit)
   }
 
   /** Server `id` treats `index` as committed in the log of the leader of `term`. */
-  declared(id: number, term: number, index: number): void {
+  #declared(id: number, term: number, index: number): void {
     const judge = this.#judge
     const leadership = judge.leaders.of(term)
     const own = leadership?.id === id ? leadership : undefined
@@ -45,7 +75,7 @@ export class Commits {
     const fail = (words: string): never =>
       this.#findings.end('state-machine-safety', `S${id} applies ${show(command)} at index ${index}, ${words}`)
     if (index <= last) fail(last === 0 ? 'but the first index is 1' : `but its state machine is already at index ${last}`)
-    this.declared(id, leaderTerm, index)
+    this.#declared(id, leaderTerm, index)
     for (let skipped = last + 1; skipped < index; skipped++) {
       const advice = restarts > 0 && last === 0 ? '. A restart empties the state machine' : ''
       if (leaders.commandAt(leaderTerm, skipped)) fail(`but has not applied index ${skipped}${advice}`)
@@ -56,6 +86,7 @@ export class Commits {
     if (sent !== number) fail(`where the log of the leader has ${nameOf(sent)}`)
     this.#applied.set(index, first)
     this.#lastApplied.set(id, index)
+    if (leaders.of(leaderTerm)?.id !== id) this.#leastCommitted.set(id, index)
     if (number > this.latest.number) this.latest = { number, index }
   }
 
@@ -68,6 +99,11 @@ export class Commits {
         `but has already applied index ${last}, so its state machine goes back. Ignore a snapshot that the server already covers`,
       )
     if (index > 0 && data !== snapshotOf(index)) fail(`but its data is ${show(data)}. Expected ${show(snapshotOf(index))}`)
+    const stale = this.#staleOffers.get(`${id} ${index}`)
+    if (stale !== undefined) {
+      const words = `S${id} installs the snapshot of a leader of term ${stale.term}, although it has been in a later term`
+      this.#findings.brokeRule('current-term', `${words}. Reply at once if the term is older than currentTerm`)
+    }
     this.#lastApplied.set(id, index)
   }
 

@@ -1,5 +1,6 @@
 import { below, type Random, shuffle } from '../base/random.js'
 import { type Action, type CrashPoint, idSpacing, type Message, type Step, type Trial } from './actions.js'
+import { loyalTimeouts, replyWaitMs } from './reactions.js'
 import { perform } from './trials.js'
 import type { World } from './world.js'
 
@@ -12,8 +13,8 @@ export interface FlowOptions {
 
 /** Requests that stay pending on one path during a flow. A Raft that sends on every command would otherwise cost the square. */
 const backlogMax = 6
-/** A Raft may gather its writes, and reply from a short timer. */
-const replyWaitMs = 25
+/** Old requests that a server receives again, to make it show its term and its vote. */
+const redeliveriesMax = 4
 
 /**
  * The moves from which scenarios are written. A move reacts to what the Raft has sent, so it fits any style of Raft, and it gives
@@ -25,6 +26,8 @@ export class Director {
   /** How many times this scenario has run before. Scenarios vary with it, and are simplest in round 0. */
   readonly round: number
   readonly actions: Action[] = []
+  /** Adds faults to a scenario. Receives the server that has just handled a message. */
+  afterDelivery: ((server: number) => void) | undefined
   #pending: Message[] = []
   #seen = 0
 
@@ -120,7 +123,32 @@ export class Director {
     const replies = this.act({ kind: 'deliver', message: message.name, ...(crash && { crash }) }).filter(isReply)
     message.deliveries ||= 1 // a reply to a server that has restarted is lost
     const isAwaited = replies.length === 0 && message.replyTo === undefined && crash === undefined
-    return isAwaited ? this.wait(message.to, replyWaitMs).filter(isReply) : replies
+    if (isAwaited) replies.push(...this.wait(message.to, replyWaitMs).filter(isReply))
+    this.afterDelivery?.(message.to)
+    return replies
+  }
+
+  /** Delivers the last few requests that were ever sent to `id`. The replies are not delivered. */
+  redeliver(id: number, only: (message: Message) => boolean): void {
+    const requests = this.world.messages.filter(
+      ({ to, rpc, replyTo }) => to === id && rpc.kind !== 'other' && replyTo === undefined,
+    )
+    for (const request of requests.filter(only).slice(-redeliveriesMax)) this.deliver(request)
+  }
+
+  /** Restarts a server, and makes it show the term, the vote and the log that it has kept. */
+  examine(id: number): void {
+    this.restart(id)
+    const { term, votes } = this.world.judge.of(id)
+    this.redeliver(id, ({ rpc }) => rpc.term < term)
+    this.redeliver(id, ({ rpc, from }) => rpc.kind === 'requestVote' && rpc.term === term && from !== votes.get(term)?.candidate)
+    this.campaign(id)
+  }
+
+  /** A Raft with a pre-vote may refuse it while it believes in a leader (§6). Waiting ends that belief, and changes no term. */
+  forgetLeader(ids: readonly number[]): void {
+    const { preVoteMethod, timeoutMs } = this.world.options
+    if (preVoteMethod !== undefined) for (const id of ids) this.wait(id, loyalTimeouts * timeoutMs)
   }
 
   /** Delivers a request and its reply. */
@@ -156,7 +184,7 @@ export class Director {
     this.loseAll()
     for (let attempt = 0; attempt < 6 && !this.leads(id, voters); attempt++) {
       // Some Rafts refuse to vote while they believe in a leader (§6).
-      if (attempt === 3) for (const voter of voters) this.wait(voter, 2 * options.timeoutMs)
+      if (attempt === 3) for (const voter of voters) this.wait(voter, loyalTimeouts * options.timeoutMs)
       this.wake(id)
       this.flow(id, voters, { only, until: () => this.leads(id, voters) })
     }
@@ -205,6 +233,12 @@ export class Director {
   heartbeat(leader: number, followers: readonly number[]): void {
     this.wake(leader)
     this.flow(leader, followers, { only: ({ from }) => from === leader })
+  }
+
+  /** The followers learn the leader's commitIndex, and get a moment in case they apply entries from a timer. */
+  announceCommit(leader: number, followers: readonly number[]): void {
+    this.heartbeat(leader, followers)
+    for (const id of followers) this.wait(id, Math.ceil(this.world.options.timeoutMs / 8))
   }
 
   /** Makes a leader show its commitIndex, in case it applies entries from a timer. */

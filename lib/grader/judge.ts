@@ -1,13 +1,13 @@
 import type { Findings } from './findings.js'
 import { Leaders, type Leadership, showTip, type Tip } from './leaders.js'
-import { type Contents, commandOf, type Fields, numberOf, type Rpc } from './rpc.js'
+import { commandOf, type Entry, type Fields, isFromLeader, numberOf, type Rpc } from './rpc.js'
 
 /** What one server has shown and promised in its messages. */
 export interface Conduct {
   readonly id: number
   /** The highest term in its messages since its start, and at least `promisedTerm`. */
   term: number
-  /** The highest term in which it has voted, acknowledged or led. It must survive a crash. */
+  /** The highest term in which it has led, or answered a request of that term. It must survive a crash. */
   promisedTerm: number
   /** The candidate that it has voted for, by term. A vote for itself binds only once it leads. */
   readonly votes: Map<number, { readonly candidate: number; readonly restarts: number }>
@@ -87,36 +87,51 @@ export class Judge {
     server.restarts++
   }
 
-  requested(id: number, rpc: Rpc, contents: Contents): void {
+  requested(id: number, rpc: Rpc, entries: readonly Entry[], timing: { readonly mayBeLate: boolean }): void {
     if (rpc.kind === 'other') return
     const server = this.of(id)
     if (rpc.kind === 'requestVote') {
-      if (rpc.term > server.candidateTerm) this.#campaigns(server, rpc)
+      if (rpc.term <= server.candidateTerm) return
+      if (!timing.mayBeLate) this.#checkTermKept(server, rpc)
+      this.#campaigns(server, rpc)
+      if (!timing.mayBeLate) this.#checkLogKept(server, rpc)
     } else {
       if (this.leaders.of(rpc.term)?.id !== id) this.#leads(server, rpc.term)
       if (rpc.term >= server.term) server.ledTerm = rpc.term
-      if (this.#hasLogs) this.#checkAgainstOwnLog(server, rpc, contents)
+      if (this.#hasLogs) this.#checkAgainstOwnLog(server, rpc, entries)
     }
     server.term = Math.max(server.term, rpc.term)
   }
 
   arrived(id: number, rpc: Rpc): Arrival {
     const server = this.of(id)
-    if (rpc.kind === 'appendEntries' || rpc.kind === 'installSnapshot') this.#follows(server, rpc.term)
+    if (isFromLeader(rpc)) this.#follows(server, rpc.term)
     if (rpc.kind === 'installSnapshot' && server.since === 'append') server.since = 'snapshot'
     return { term: server.term, tip: this.#promisedTip(server) }
   }
 
-  refused(id: number, term: number): void {
-    this.of(id).term = Math.max(this.of(id).term, term)
+  refused(id: number, from: number, rpc: Rpc, arrival: Arrival, term: number): void {
+    const server = this.of(id)
+    if (term < arrival.term) {
+      const words = `S${id} replies to ${rpc.kind} with term ${term}, although it has been in term ${arrival.term}`
+      this.#findings.brokeRule('current-term', `${words}. ${termAdvice(server)}`)
+    }
+    server.term = Math.max(server.term, term)
+    if (term !== rpc.term) return
+    server.promisedTerm = Math.max(server.promisedTerm, term)
+    const vote = server.votes.get(term)
+    // Once the term has a leader, the voter's log may have grown. A server that has just started may wait for a leader (§6).
+    if (rpc.kind === 'requestVote' && vote?.candidate === from && vote.restarts === server.restarts && server.leaderTerm < term) {
+      const words = `S${id} refuses S${from} in term ${term}, after it has voted for S${from}`
+      this.#findings.brokeRule('repeated-vote', `${words}. The first reply can be lost, so accept a votedFor that is candidateId`)
+    }
   }
 
   accepted(id: number, from: number, rpc: Rpc, arrival: Arrival, reply: Fields): void {
     const server = this.of(id)
     if (rpc.term < arrival.term) {
-      const advice = server.restarts > 0 ? '. It has restarted: store currentTerm before you reply' : ''
       const words = `S${id} accepts ${rpc.kind} of term ${rpc.term}, although it has been in term ${arrival.term}`
-      this.#findings.brokeRule('current-term', words + advice)
+      this.#findings.brokeRule('current-term', `${words}. ${termAdvice(server)}`)
     }
     server.term = Math.max(server.term, rpc.term)
     server.promisedTerm = Math.max(server.promisedTerm, rpc.term)
@@ -145,24 +160,33 @@ export class Judge {
   #campaigns(server: Conduct, { term, index, logTerm }: Rpc): void {
     const { id } = server
     const tip = { index, term: logTerm }
-    if (term <= server.promisedTerm) {
-      const advice = server.restarts > 0 ? 'It has restarted: store currentTerm, and load it' : 'Increment currentTerm first'
-      const words = `S${id} starts an election for term ${term}, although it has been in term ${server.promisedTerm}`
-      this.#findings.brokeRule('current-term', `${words}. ${advice}`)
-    }
     // A leader may have appended entries, and lost its office before it sent anything.
     if (logTerm < term && this.leaders.of(logTerm) === undefined && server.candidacies.has(logTerm)) this.#leads(server, logTerm)
     if (index > 0 && (logTerm >= term || index <= (this.leaders.of(logTerm)?.base.index ?? index))) {
       const words = `S${id} says in requestVote of term ${term} that its log ${showTip(tip)}`
       this.#findings.end('log-matching', `${words}, but no earlier leader has created such an entry. The first index is 1`)
     }
+    server.candidateTerm = term
+    server.candidacies.set(term, tip)
+  }
+
+  #checkTermKept(server: Conduct, { term }: Rpc): void {
+    const { id } = server
+    if (term <= server.promisedTerm) {
+      const advice = server.restarts > 0 ? 'It has restarted: store currentTerm, and load it' : 'Increment currentTerm first'
+      const words = `S${id} starts an election for term ${term}, although it has been in term ${server.promisedTerm}`
+      this.#findings.brokeRule('current-term', `${words}. ${advice}`)
+    }
+  }
+
+  #checkLogKept(server: Conduct, { index, logTerm }: Rpc): void {
+    const { id } = server
+    const tip = { index, term: logTerm }
     const promised = this.#promisedTip(server)
     if (index < promised.index || this.leaders.termAt(logTerm, promised.index) !== promised.term) {
       const words = `S${id} has vouched for a log that ${showTip(promised)}, but its requestVote says that its log ${showTip(tip)}`
       this.#findings.brokeRule('acknowledged-entries', `${words}. ${lossAdvice[server.since]}`)
     }
-    server.candidateTerm = term
-    server.candidacies.set(term, tip)
   }
 
   #votes(server: Conduct, candidate: number, { term, index, logTerm }: Rpc, own: Tip): void {
@@ -221,7 +245,7 @@ export class Judge {
     this.promises(server, term, maySkip ? index : lastIndex)
   }
 
-  #checkAgainstOwnLog({ id, compacted }: Conduct, { kind, term, index, logTerm }: Rpc, { entries }: Contents): void {
+  #checkAgainstOwnLog({ id, compacted }: Conduct, { kind, term, index, logTerm }: Rpc, entries: readonly Entry[]): void {
     const expect = (at: number, sentTerm: number): void => {
       const ownTerm = this.leaders.termAt(term, at)
       if (sentTerm === ownTerm) return
@@ -253,4 +277,9 @@ export class Judge {
   #promisedTip({ leaderTerm, promisedIndex }: Conduct): Tip {
     return { index: promisedIndex, term: this.leaders.termAt(leaderTerm, promisedIndex) }
   }
+}
+
+function termAdvice({ restarts }: Conduct): string {
+  const advice = 'Refuse an older term, and reply with currentTerm'
+  return restarts > 0 ? `${advice}. It has restarted: store currentTerm before you reply` : advice
 }

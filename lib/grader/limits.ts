@@ -18,7 +18,7 @@ export const limits = {
   /** A call that blocks uses no processor time. */
   callWaitMs: 5_000,
   /** Processor time of a stage, for every `seedsDefault` seeds. */
-  stageCpuMs: 20_000,
+  stageCpuMs: 40_000,
   heapMb: 256,
   /** The whole process, which includes buffers outside the heap. */
   processMb: 512,

@@ -10,12 +10,15 @@ export const claims = {
   'leader-completeness': 'Leader Completeness: a committed entry is in the log of every later leader (§5.4)',
   'state-machine-safety': 'State Machine Safety: all servers apply the same commands, in order, once each (§5.4.3)',
   'one-vote': 'One vote: a server votes for at most one candidate in a term (§5.2)',
+  'repeated-vote': 'Repeated vote: a server grants its vote again to the candidate that it has voted for (Figure 2)',
   'majority-vote': 'Majority: a candidate leads only with the votes of a majority in its term (§5.2)',
-  'current-term': "Terms: a server's term never falls, and it refuses requests of older terms (§5.1)",
+  'current-term': "Terms: a server's term never falls, it takes every newer term, and it refuses requests of older terms (§5.1)",
   'election-restriction': 'Election restriction: a server votes only for a log at least as up-to-date as its own (§5.4.1)',
   'acknowledged-entries': 'Acknowledged entries: a server keeps them, unless a later leader lacks them (§5.3)',
   'commit-rule': 'Commit rule: an entry commits once a majority has it, or a later one, of the current term (§5.4.2)',
+  'commit-index': 'commitIndex: a lower leaderCommit does not take it back (Figure 2)',
   'election-timeout': 'Election timeout: a server that has no leader and grants no vote starts an election (§5.2)',
+  'timer-reset': 'Timer reset: a server starts no election while it hears its leader or grants votes (§5.2)',
   compaction: 'Log compaction: a snapshot replaces the entries that it covers (§7)',
   liveness: 'Liveness: a majority on a healthy network keeps a leader, and applies new commands (§2)',
   interface: 'The file follows the interface that the starter describes',
@@ -75,8 +78,8 @@ export interface StageRequest {
   readonly isTraced: boolean
 }
 
-/** More than a third of them are scripted. A correct Raft passes a stage in about a second. */
-export const seedsDefault = 200
+/** They hold all scripted scenarios, and over 100 runs of random faults. A correct Raft passes a stage in about two seconds. */
+export const seedsDefault = 400
 
 /** A failure without a story. */
 export function failedWith(stage: Stage, { property, message }: Finding, seed: number | null = null): StageResult {

@@ -15,11 +15,7 @@ export interface Rpc {
   readonly logTerm: number
   /** The last index that the request covers. */
   readonly lastIndex: number
-}
-
-/** Parts of a request that are judged once, when it is sent. */
-export interface Contents {
-  readonly entries: readonly Entry[]
+  /** 0 unless the request is appendEntries. */
   readonly leaderCommit: number
 }
 
@@ -27,7 +23,7 @@ export type Fields = Readonly<Record<string, unknown>>
 
 /** No log comes near this length. The bound keeps the judge's loops short. */
 const indexMax = 100_000
-const noContents: Contents = { entries: [], leaderCommit: 0 }
+const other: Rpc = { kind: 'other', term: 0, index: 0, logTerm: 0, lastIndex: 0, leaderCommit: 0 }
 const positionFields = {
   requestVote: ['lastLogIndex', 'lastLogTerm'],
   appendEntries: ['prevLogIndex', 'prevLogTerm'],
@@ -48,11 +44,10 @@ export function readRequest(
   args: Fields,
   depth: 'terms' | 'logs',
   refuse: (words: string) => never,
-): { readonly rpc: Rpc; readonly contents: Contents } {
+): { readonly rpc: Rpc; readonly entries: readonly Entry[] } {
   const isKnown = method === 'requestVote' || method === 'appendEntries' || method === 'installSnapshot'
   // A pre-vote promises nothing (thesis §9.6), and neither does a chunk of a snapshot before the last.
-  if (!isKnown || args.preVote === true || args.done === false)
-    return { rpc: { kind: 'other', term: 0, index: 0, logTerm: 0, lastIndex: 0 }, contents: noContents }
+  if (!isKnown || args.preVote === true || args.done === false) return { rpc: other, entries: [] }
   const whole = (name: string): number => {
     const value = args[name]
     return isIndex(value) ? value : refuse(`sends ${method} with ${name}: ${show(value)}. Expected a whole number from 0`)
@@ -60,19 +55,23 @@ export function readRequest(
   const term = whole('term')
   if (depth === 'terms') {
     const lastIndex = Array.isArray(args.entries) ? args.entries.length : 0
-    return { rpc: { kind: method, term, index: 0, logTerm: 0, lastIndex }, contents: noContents }
+    return { rpc: { ...other, kind: method, term, lastIndex }, entries: [] }
   }
   const [indexField, termField] = positionFields[method]
   const index = whole(indexField)
   const logTerm = index === 0 ? 0 : whole(termField)
-  if (method !== 'appendEntries') return { rpc: { kind: method, term, index, logTerm, lastIndex: index }, contents: noContents }
+  if (method !== 'appendEntries') return { rpc: { ...other, kind: method, term, index, logTerm, lastIndex: index }, entries: [] }
   const entries: unknown = args.entries ?? []
   if (!Array.isArray(entries) || !entries.every((entry) => isFields(entry) && isIndex(entry.term)))
     refuse(`sends appendEntries with entries: ${show(entries)}. Expected an array of { term, command }`)
   return {
-    rpc: { kind: method, term, index, logTerm, lastIndex: index + entries.length },
-    contents: { entries: entries as Entry[], leaderCommit: whole('leaderCommit') },
+    rpc: { kind: method, term, index, logTerm, lastIndex: index + entries.length, leaderCommit: whole('leaderCommit') },
+    entries: entries as Entry[],
   }
+}
+
+export function isFromLeader({ kind }: Rpc): boolean {
+  return kind === 'appendEntries' || kind === 'installSnapshot'
 }
 
 /** Whether the reply grants the vote, or acknowledges the entries or the snapshot. */

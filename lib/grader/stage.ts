@@ -3,26 +3,16 @@ import type { Action } from './actions.js'
 import { Director, type Scenario } from './director.js'
 import { runEnded } from './findings.js'
 import { limits } from './limits.js'
+import type { Habits } from './reactions.js'
 import { claims, type Finding, failedWith, type Property, type Stage, type StageRequest, type StageResult } from './report.js'
-import { electionScenarios, healthyStart } from './scenarios/election.js'
-import { persistenceScenarios } from './scenarios/persistence.js'
-import { randomFaults } from './scenarios/random-faults.js'
-import { replicationScenarios } from './scenarios/replication.js'
-import { snapshotScenarios } from './scenarios/snapshots.js'
+import { scenarioOf } from './scenarios/by-seed.js'
+import { healthyStart } from './scenarios/election.js'
 import { shrinkSchedule } from './shrink.js'
 import { Story, shortened } from './story.js'
 import type { Subject } from './subject.js'
 import { perform } from './trials.js'
 import { World, type WorldOptions } from './world.js'
 
-const scripted: Readonly<Record<Stage, readonly Scenario[]>> = {
-  election: electionScenarios,
-  replication: replicationScenarios,
-  persistence: persistenceScenarios,
-  snapshots: snapshotScenarios,
-}
-/** The first seeds play each scripted scenario this many times. All later seeds play random faults. */
-const rounds = 12
 /** After a failure, this many more seeds are searched for one whose story is clearer. */
 const searchSeeds = 50
 /** Bounds in `World.cost`, of which a second holds roughly 200,000. */
@@ -44,8 +34,8 @@ interface Run {
  */
 export function runStage(subject: Subject, request: StageRequest, onFailure?: (result: StageResult) => void): StageResult {
   const { stage, seeds, isTraced } = request
-  const timeoutMs = measureTimeout(subject, seeds.from)
-  const play = (seed: number, story?: Story): Run => playSeed(subject, stage, seed, timeoutMs, story)
+  const habits = measureHabits(subject, seeds.from)
+  const play = (seed: number, story?: Story): Run => playSeed(subject, stage, seed, habits, story)
   const story = new Story('whole')
   if (isTraced) play(seeds.from, story)
   const trace = isTraced ? { trace: shortened(story.steps, traceStepsMax) } : {}
@@ -75,8 +65,8 @@ export function runStage(subject: Subject, request: StageRequest, onFailure?: (r
   return { stage, passed: true, failure: null, ...trace }
 }
 
-/** The longest time that a lone server takes to send a request. */
-function measureTimeout(subject: Subject, seed: number): number {
+/** Watches how long a lone server takes to send a request, and what it sends. */
+function measureHabits(subject: Subject, seed: number): Habits {
   const timeoutMs = 2_500
   const onCall: Subject['onCall'] = (_, server, activity) => subject.onCall?.(seed, server, activity)
   const options = { seed: 0, size: 5, depth: 'terms', timeoutMs, endsAt: 'damage', hasCrashes: false } as const
@@ -89,19 +79,18 @@ function measureTimeout(subject: Subject, seed: number): number {
       if (world.messages.length > sent) longestMs = Math.max(longestMs, world.life(server).nowMs - beforeMs)
     }
   })
-  return Math.max(150, longestMs)
+  const preVote = world.messages.every(({ rpc }) => rpc.kind === 'other') ? world.messages.at(-1) : undefined
+  return { timeoutMs: Math.max(150, longestMs), ...(preVote && { preVoteMethod: preVote.method }) }
 }
 
-function playSeed(subject: Subject, stage: Stage, seed: number, timeoutMs: number, story: Story | undefined): Run {
-  const scenarios = scripted[stage]
-  const round = Math.floor((seed - 1) / scenarios.length)
-  const scenario = round < rounds ? (scenarios[(seed - 1) % scenarios.length] as Scenario) : randomFaults(stage)
+function playSeed(subject: Subject, stage: Stage, seed: number, habits: Habits, story: Story | undefined): Run {
+  const { scenario, round } = scenarioOf(stage, seed)
   const world = new World({
     subject,
     seed,
-    size: scenario.size ?? ((round < rounds ? round : seed) % 2 === 0 ? 3 : 5),
+    size: scenario.size ?? (round % 2 === 0 ? 3 : 5),
     depth: stage === 'election' ? 'terms' : 'logs',
-    timeoutMs,
+    ...habits,
     endsAt: 'damage',
     hasCrashes: stage === 'persistence' || stage === 'snapshots',
     ...(story && { story }),

@@ -2,6 +2,7 @@
 import { EventQueue } from '../sim/event-queue.js'
 import type { Action, Message, MessageName, Step } from './actions.js'
 import type { Leadership } from './leaders.js'
+import { isFromLeader } from './rpc.js'
 import type { World } from './world.js'
 
 const latencyMs = 5
@@ -17,11 +18,12 @@ const pesterTimeouts = 20
 
 /** Carries out any action. Returns false if it was not possible. */
 export function perform(world: World, action: Action): boolean {
-  if (action.kind !== 'settle' && action.kind !== 'pester') return world.take(action)
+  if (action.kind !== 'settle' && action.kind !== 'pester' && action.kind !== 'disturb') return world.take(action)
   let { id } = action
   const take = (step: Step): boolean => world.take({ ...step, id: ++id })
   if (action.kind === 'settle') settle(world, action.servers, take)
-  else pester(world, action.message, take)
+  else if (action.kind === 'pester') pester(world, action.message, take)
+  else disturb(world, action.message, take)
   return true
 }
 
@@ -61,7 +63,7 @@ class Calm {
   #hasCandidate = false
   #ledSinceMs = 0
   #submittedMs = 0
-  /** The index of the first new command that was applied. */
+  /** The index of the new command that all servers must apply. */
   #goal: number | undefined
 
   constructor(world: World, ids: readonly number[], take: (step: Step) => boolean) {
@@ -136,7 +138,8 @@ class Calm {
     }
     if (options.depth === 'terms')
       return now - this.#ledSinceMs >= stableTimeouts * options.timeoutMs && this.#lagging().length === 0
-    if (commits.latest.number >= this.#firstCommand) this.#goal ??= commits.latest.index
+    // A command must commit without a later one behind it.
+    if (commits.latest.number >= Math.max(this.#firstCommand, this.#world.commands)) this.#goal ??= commits.latest.index
     if (this.#goal !== undefined && this.#lagging().length === 0) return true
     // A new leader may refuse commands until it has committed a no-op.
     if (isNew || (this.#goal === undefined && now - this.#submittedMs > 4 * options.timeoutMs)) {
@@ -162,7 +165,7 @@ class Calm {
     const lagging = this.#lagging().map((id) => `S${id}`)
     const leads = `S${leader.id} leads term ${leader.term}`
     if (this.#world.options.depth === 'terms') return `${leads}, but has no reply in that term from ${lagging.join(', ')}`
-    if (this.#goal === undefined) return `${leads}, but no server has applied a new command`
+    if (this.#goal === undefined) return `${leads}, but no server has applied the latest command`
     return `${leads} and index ${this.#goal} is committed, but not applied on ${lagging.join(', ')}`
   }
 }
@@ -187,4 +190,27 @@ function pester(world: World, name: MessageName, take: (step: Step) => boolean):
   const words = `S${to} receives the same ${what} every ${gapMs} ms, and starts no election in ${pesterTimeouts * timeoutMs} ms`
   const advice = 'Reset the election timer only for the current leader, for a vote that you grant, and for your own election'
   world.findings.end('election-timeout', `${words}. ${advice}`)
+}
+
+function disturb(world: World, name: MessageName, take: (step: Step) => boolean): void {
+  const message = world.find(name)
+  const leader = world.judge.leaderAmong(world.ids)
+  if (message === undefined || leader?.id !== message.to || message.term > leader.term) return
+  const { id, term } = leader
+  // A leader may step down when no majority answers it (thesis §6.2), so all answer first.
+  const beat = (): boolean => {
+    const first = world.messages.length
+    take({ kind: 'wake', server: id })
+    const heartbeats = world.messages.slice(first).filter(({ rpc, replyTo }) => isFromLeader(rpc) && replyTo === undefined)
+    for (const heartbeat of heartbeats) take({ kind: 'deliver', message: heartbeat.name })
+    const replies = world.messages.slice(first).filter(({ to, replyTo }) => to === id && replyTo !== undefined)
+    for (const reply of replies) take({ kind: 'deliver', message: reply.name })
+    return replies.every((reply) => reply.term === term) && new Set(replies.map(({ from }) => from)).size === world.ids.length - 1
+  }
+  if (!beat() || !beat() || !take({ kind: 'deliver', message: name })) return
+  const first = world.messages.length
+  take({ kind: 'wait', server: id, atMs: world.life(id).nowMs + world.options.timeoutMs })
+  if (world.messages.slice(first).some(({ rpc, replyTo }) => isFromLeader(rpc) && replyTo === undefined)) return
+  const words = `S${id} leads term ${term}, and stops its heartbeats after a message of term ${message.term}`
+  world.findings.end('liveness', `${words}. Step down only for a newer term`)
 }

@@ -6,19 +6,18 @@ import { runningNow, setRunning } from './globals.js'
 import { Judge } from './judge.js'
 import { Life } from './life.js'
 import { limits } from './limits.js'
+import { type Habits, Reactions } from './reactions.js'
 import { commandOf, isAccepting, isFields, isIndex, readRequest, snapshotOf } from './rpc.js'
 import { clip, show, showError, showState } from './show.js'
 import type { Story } from './story.js'
 import { type Activity, activityOf, type Subject } from './subject.js'
 
-export interface WorldOptions {
+export interface WorldOptions extends Habits {
   readonly subject: Subject
   readonly seed: number
   readonly size: number
   /** The first stage judges only terms and votes. */
   readonly depth: 'terms' | 'logs'
-  /** About the longest election timeout of the student's Raft. Every bound on simulated time is a multiple of it. */
-  readonly timeoutMs: number
   readonly endsAt: 'mistake' | 'damage'
   /** Whether the story tells what is stored. */
   readonly hasCrashes: boolean
@@ -46,6 +45,7 @@ export class World {
   /** The last call of the student's code. */
   last: { readonly server: number; readonly activity: Activity } = { server: 0, activity: 'constructor' }
   readonly #lives = new Map<number, Life>()
+  readonly #reactions = new Map<number, Reactions>()
   readonly #disks = new Map<number, string>()
   readonly #sentBy = new Map<number, Message[][]>()
   #action = 0
@@ -130,6 +130,7 @@ export class World {
     } else if (step.kind === 'snapshot') {
       const index = this.commits.lastApplied(id)
       this.story?.event(`takes a snapshot through index ${index}`)
+      this.commits.mayRestore(id, index)
       this.#callMethod(id, 'takeSnapshot', index, snapshotOf(index))
       this.judge.of(id).compacted = index
     }
@@ -150,7 +151,9 @@ export class World {
     message.deliveries++
     this.cost += message.json.length / lengthPerCall
     const fields: unknown = JSON.parse(message.json)
+    const reactions = this.#reactions.get(to) as Reactions
     if (replyTo !== undefined) {
+      reactions.receivedReply(message)
       const leadership = this.judge.leaders.of(this.judge.of(to).ledTerm)
       if (leadership !== undefined && message.isAccepting && rpc.kind !== 'requestVote' && rpc.term < leadership.term)
         leadership.staleReplyTerm = rpc.term
@@ -159,16 +162,21 @@ export class World {
     }
     const life = this.life(to)
     const arrival = this.judge.arrived(to, rpc)
+    const judgeReply = reactions.receivedRequest(message)
+    this.commits.arrived(to, rpc, Math.max(arrival.term, reactions.term))
     let hasReplied = false
     const reply = this.#effect(to, life, 'reply', (results: unknown) => {
       hasReplied = true
       if (!isFields(results) || (rpc.kind !== 'other' && !isIndex(results.term)))
         return this.#refuse(to, `replies to ${method} with ${show(results)}. Expected an object with the term`)
       const accepts = isAccepting(rpc, results)
+      const term = rpc.kind === 'other' ? 0 : (results.term as number)
       this.story?.effect(`replies ${show(results)}`)
-      this.#post(to, from, results, { method, rpc, replyTo: message, isAccepting: accepts, caller: undefined })
+      this.#post(to, from, results, { method, rpc, term, replyTo: message, isAccepting: accepts, caller: undefined })
+      if (rpc.kind === 'other') return
       if (accepts) this.judge.accepted(to, from, rpc, arrival, results)
-      else if (rpc.kind !== 'other') this.judge.refused(to, results.term as number)
+      else this.judge.refused(to, from, rpc, arrival, term)
+      judgeReply(term, accepts)
     })
     const returned = this.#callMethod(to, method, fields, reply)
     if (!hasReplied && isFields(returned) && 'term' in returned) this.#call(to, activityOf(method), () => reply(returned))
@@ -194,6 +202,7 @@ export class World {
       refuse: ({ property, message }) => this.findings.end(property, `S${id} ${message}`),
     })
     this.#lives.set(id, life)
+    this.#reactions.set(id, new Reactions(id, life, this.options, this.findings))
     this.#call(id, 'constructor', () => {
       life.raft = new this.options.subject.Raft(this.#host(id, life))
     })
@@ -203,6 +212,7 @@ export class World {
   #host(id: number, life: Life): object {
     const { judge, commits, story } = this
     const peers = this.ids.filter((other) => other !== id)
+    const reactions = this.#reactions.get(id) as Reactions
     const hasLogs = this.options.depth === 'logs'
     const refuse = (words: string): never => this.#refuse(id, words)
     const indexFor = (name: string, index: unknown): number =>
@@ -214,15 +224,16 @@ export class World {
         if (!peers.includes(to)) refuse(`calls host.call for the server ${show(to)}. Expected one of the numbers in host.peers`)
         if (typeof method !== 'string' || !isFields(args) || typeof onReply !== 'function')
           return refuse('calls host.call wrongly. Expected a peer, the name of a method, an object and a function')
-        const { rpc, contents } = readRequest(method, args, this.options.depth, refuse)
+        const { rpc, entries } = readRequest(method, args, this.options.depth, refuse)
         const caller = { life, onReply: onReply as (reply: unknown) => void }
         if (story !== undefined && rpc.kind === 'appendEntries' && judge.leaders.of(rpc.term)?.id !== id)
           story.effect(`leads term ${rpc.term}`)
         story?.listed(`sends ${clip(method, 40)} to `, `S${to}`)
         this.#requests++
-        this.#post(id, to, args, { method, rpc, replyTo: undefined, isAccepting: false, caller })
-        judge.requested(id, rpc, contents)
-        commits.declared(id, rpc.term, contents.leaderCommit)
+        this.#post(id, to, args, { method, rpc, term: rpc.term, replyTo: undefined, isAccepting: false, caller })
+        judge.requested(id, rpc, entries, { mayBeLate: reactions.mayBeLate(this.last.activity) })
+        commits.requested(id, to, rpc)
+        reactions.sent(to, method, rpc, this.last.activity)
       }),
       load: (): unknown => JSON.parse(this.#disks.get(id) ?? 'null'),
       store: this.#effect(id, life, 'store', (state: unknown) => {

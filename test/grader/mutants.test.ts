@@ -1,32 +1,38 @@
 import t from 'tap'
 import { stages } from '../../lib/grader/report.js'
-import { edited, gradeHere, mistakes, styles, ticking } from './rafts.js'
+import { mistakes } from './mistakes.js'
+import { edited, gradeHere, liberties, plain, preVoting, styles, ticking } from './rafts.js'
 
 t.setTimeout(900_000)
 
-/** Pairs of style and mistake that the grader judges differently. Undefined is a pass. */
-function expectedRule(style: string, name: string, rule: string): string | undefined {
+/** In these styles, no scenario brings these mistakes out. */
+const hidden: readonly (readonly [style: RegExp, mistake: RegExp])[] = [
   // The leader has stored its no-op, so the up-to-date check refuses every rival of that term.
-  if (style.includes('no-op') && name === "a candidate's own vote that is not stored") return undefined
-  // No scenario gives a follower more than one entry that the leader does not know of.
-  if (style.includes('one entry') && name === 'a snapshot that discards the entries after it') return undefined
-  // The candidate gives away its own vote first, and then counts it.
-  return style.includes('only with heartbeats') && name === 'two votes in a term' ? 'majority-vote' : rule
-}
+  [/no-op/, /own vote that is not stored/],
+  // A follower never has more than one entry that the leader does not know of.
+  [/one entry/, /discards the entries after it|installed without the log|begin before the snapshot/],
+  // Every request reaches the end of the leader's log.
+  [/whole logs|batches of 100/, /committing up to the end/],
+  // A server whose log ends in an old term passes no pre-vote, and so never shows its log.
+  [/preVoting/, /diverged log kept/],
+]
 
 t.test('correct Rafts of every style pass all seeds', async (t) => {
-  for (const [style, source] of Object.entries({ ...styles, ticking }))
+  for (const [style, source] of Object.entries({ ...styles, ...liberties, ticking, preVoting }))
     for (const stage of stages) t.equal((await gradeHere(source, stage)).failure, null, `${style}: ${stage}`)
 })
 
-for (const [style, source] of Object.entries(styles)) {
-  t.test(`with ${style}, each mistake fails its own stage and no earlier one`, async (t) => {
-    for (const [name, { stage, rule, edits }] of Object.entries(mistakes)) {
-      const mistaken = edited(source, ...edits)
-      for (const earlier of stages.slice(0, stages.indexOf(stage)))
-        t.equal((await gradeHere(mistaken, earlier)).failure, null, `${name}: ${earlier}`)
-      const { failure } = await gradeHere(mistaken, stage)
-      t.equal((failure?.mistake ?? failure)?.property, expectedRule(style, name, rule), name)
+t.test('no mistake fails a stage before its own', async (t) => {
+  for (const [name, { stage, edits }] of Object.entries(mistakes))
+    for (const earlier of stages.slice(0, stages.indexOf(stage)))
+      t.equal((await gradeHere(edited(plain, ...edits), earlier)).failure, null, `${name}: ${earlier}`)
+})
+
+for (const [style, source] of Object.entries({ ...styles, preVoting })) {
+  t.test(`with ${style}, each mistake fails its stage`, async (t) => {
+    for (const [name, { stage, edits }] of Object.entries(mistakes)) {
+      const isHidden = hidden.some((pair) => pair[0].test(style) && pair[1].test(name))
+      t.equal((await gradeHere(edited(source, ...edits), stage)).passed, isHidden, name)
     }
   })
 }

@@ -1,8 +1,8 @@
-/** Correct Rafts, and the mistakes that students make in them. All are edits of the Raft on the course's page of answers. */
+/** Correct Rafts. Most are edits of the Raft on the course's page of answers. */
 import { runInNewContext } from 'node:vm'
 import { replaceGlobals, setRunning } from '../../lib/grader/globals.js'
 import { TopLevel } from '../../lib/grader/load.js'
-import { type Property, type Stage, type StageResult, seedsDefault } from '../../lib/grader/report.js'
+import { type Stage, type StageResult, seedsDefault } from '../../lib/grader/report.js'
 import { runStage } from '../../lib/grader/stage.js'
 import type { Subject } from '../../lib/grader/subject.js'
 import { page, read } from '../documents.js'
@@ -18,7 +18,7 @@ export function edited(source: string, ...edits: readonly Edit[]): string {
   }, source)
 }
 
-const atStartOf = (head: string, code: string): Edit => [`  ${head} {\n`, `  ${head} {\n${code}\n`]
+export const atStartOf = (head: string, code: string): Edit => [`  ${head} {\n`, `  ${head} {\n${code}\n`]
 const batchOf = (count: number): Edit => ['ENTRIES_MAX = 4', `ENTRIES_MAX = ${count}`]
 const withNoOp: Edit = ['= 0\n    }\n', '= 0\n    }\nthis.log.push({ term: this.currentTerm, command: null }); this.persist()\n']
 
@@ -65,119 +65,55 @@ export const preVoting = edited(
   ],
 )
 
+const dropsStaleReplies: readonly Edit[] = [
+  atStartOf('stillLeads(term, results)', "if (this.role !== 'leader' || term !== this.currentTerm) return false"),
+  [
+    "'requestVote', args, (results) => {",
+    "'requestVote', args, (results) => { if (this.role !== 'candidate' || args.term !== this.currentTerm) return",
+  ],
+]
+const loyal: readonly Edit[] = [
+  ['return false\n', 'return false\nthis.heardAt = Date.now()\n'],
+  atStartOf(
+    'requestVote(args, reply)',
+    "if (this.role === 'leader' || Date.now() - this.heardAt < ELECTION_TIMEOUT_MS) return reply({ term: this.currentTerm })",
+  ),
+]
+const hostWith = (call: string): Edit => ['this.host = host', `this.host = { ...host, call: ${call} }`]
+
+/** Liberties that the paper or the thesis allows, or that no server can tell from the network's faults. */
+export const liberties = {
+  'stale replies dropped unread': edited(plain, ...dropsStaleReplies),
+  'loyalty to a living leader': edited(plain, ...loyal),
+  'a pre-vote, loyalty and a no-op': edited(preVoting, ...loyal, withNoOp),
+  'a pre-vote as a field': edited(
+    preVoting,
+    ["'preVote', {", "'requestVote', { preVote: true,"],
+    atStartOf('requestVote(args, reply)', 'if (args.preVote) return this.preVote(args, reply)'),
+  ),
+  'requests sent from a timer': edited(plain, hostWith('(...args) => setTimeout(() => host.call(...args), 3)')),
+  'pre-votes sent from a timer': edited(preVoting, hostWith('(...args) => setImmediate(() => host.call(...args))')),
+  'only the reply to the latest request': edited(
+    plain,
+    hostWith(
+      '(peer, method, args, onReply) => host.call(peer, method, (this[peer] = args), (r) => this[peer] === args && onReply(r))',
+    ),
+  ),
+  'a repeated vote that resets no timer': edited(plain, ['if (voteGranted) {', 'if (voteGranted && this.votedFor === null) {']),
+  'step 5 by its letter': edited(
+    plain,
+    ['this.commit(Math.min(', 'if (leaderCommit > this.commitIndex) this.commit(Math.min('],
+    ['Math.max(this.commitIndex, index)', 'index'],
+    ['Index > this.commitIndex', 'Index > this.lastApplied'],
+  ),
+  'a leaderCommit up to matchIndex': edited(plain, [
+    'leaderCommit: this.commitIndex',
+    'leaderCommit: Math.min(this.commitIndex, this.matchIndex[peer])',
+  ]),
+  'the shortest timers': edited(plain, ['_MS = 50', '_MS = 15'], ['_MS = 150', '_MS = 50']),
+}
+
 export const ticking = read('test/data/rafts/ticking.mjs')
-
-export interface Mistake {
-  readonly stage: Stage
-  /** The rule that the story must point at. */
-  readonly rule: Property
-  readonly edits: readonly Edit[]
-}
-
-const mistake = (stage: Stage, rule: Property, ...edits: Edit[]): Mistake => ({ stage, rule, edits })
-const upToDate = 'args.lastLogTerm > lastTerm || (args.lastLogTerm === lastTerm && args.lastLogIndex >= lastIndex)'
-const acknowledged = 'this.acknowledge(peer, prevLogIndex + entries.length)'
-const storesVote = 'args.candidateId\n      this.persist()'
-const storesEntries = 'if (entries.length > 0) this.persist()'
-const isNewer = 'args.lastIncludedIndex > this.commitIndex'
-const truncate = 'if (prevLogIndex >= this.lastIncludedIndex) this.log.length = prevLogIndex - this.lastIncludedIndex\n'
-const beforeAppending = (code: string): Edit => ['for (const [offset', `${code}for (const [offset`]
-const resetIn = (head: string): Edit => atStartOf(head, 'this.resetElectionTimer()')
-
-export const mistakes: Readonly<Record<string, Mistake>> = {
-  'a timer reset by any message': mistake('election', 'election-timeout', resetIn('observeTerm(term)')),
-  'a timer reset by a refused vote': mistake('election', 'election-timeout', resetIn('requestVote(args, reply)')),
-  'a timer reset by a deposed leader': mistake('election', 'election-timeout', resetIn('appendEntries(args, reply)')),
-  'two votes in a term': mistake('election', 'one-vote', ['&& isFree', '']),
-  'a vote cleared by a heartbeat': mistake('election', 'one-vote', ['return false\n', 'return false\nthis.votedFor = null\n']),
-  'believing a stale vote': mistake('election', 'majority-vote', [' || this.currentTerm !== args.term', '']),
-  'counting a vote twice': mistake('election', 'majority-vote', ['votes.add(peer)', 'votes.add(votes.size + 10)']),
-  'timeouts that are not random': mistake('election', 'liveness', ['Math.random()', '0']),
-
-  'no up-to-date check': mistake('replication', 'election-restriction', [upToDate, 'true']),
-  'the check by length alone': mistake('replication', 'election-restriction', [upToDate, 'args.lastLogIndex >= lastIndex']),
-  'the check by term alone': mistake('replication', 'election-restriction', [upToDate, 'args.lastLogTerm >= lastTerm']),
-  'the check by term or length': mistake('replication', 'election-restriction', ['args.lastLogTerm === lastTerm && ', '']),
-  'committing an old term by counting': mistake('replication', 'commit-rule', [' && this.termAt(n) === this.currentTerm', '']),
-  'truncating on every append': mistake('replication', 'acknowledged-entries', beforeAppending(truncate)),
-  'truncating on every append with entries': mistake(
-    'replication',
-    'acknowledged-entries',
-    beforeAppending(`if (entries.length) ${truncate}`),
-  ),
-  'believing a stale reply': mistake('replication', 'commit-rule', [' && this.currentTerm === term\n', '\n']),
-  'matchIndex from nextIndex and the count': mistake('replication', 'commit-rule', [
-    acknowledged,
-    'this.acknowledge(peer, this.nextIndex[peer] - 1 + entries.length)',
-  ]),
-  'matchIndex from the end of the log': mistake('replication', 'commit-rule', [
-    acknowledged,
-    'this.acknowledge(peer, this.lastLogIndex())',
-  ]),
-  'matchIndex from an optimistic nextIndex': mistake(
-    'replication',
-    'commit-rule',
-    ["this.host.call(peer, 'appendEntries'", "this.nextIndex[peer] += entries.length\nthis.host.call(peer, 'appendEntries'"],
-    [acknowledged, 'this.acknowledge(peer, this.nextIndex[peer] - 1)'],
-    ['this.nextIndex[peer] === prevLogIndex + 1 && ', ''],
-    ['this.nextIndex[peer]--', 'this.nextIndex[peer] = prevLogIndex'],
-    ['= this.matchIndex[peer] + 1', '= Math.max(this.nextIndex[peer], index + 1)'],
-  ),
-
-  'a vote that is not stored': mistake('persistence', 'one-vote', [storesVote, 'args.candidateId']),
-  'a vote that is not loaded': mistake('persistence', 'one-vote', ['host.load())', 'host.load(), { votedFor: null })']),
-  'a vote stored after the reply': mistake(
-    'persistence',
-    'one-vote',
-    [storesVote, 'args.candidateId'],
-    ['voteGranted })', 'voteGranted }); this.persist()'],
-  ),
-  "a candidate's own vote that is not stored": mistake('persistence', 'one-vote', [
-    'this.host.store({ currentTerm, votedFor,',
-    'this.host.store({ currentTerm, votedFor: votedFor === this.host.id ? null : votedFor,',
-  ]),
-  'answering before the log is stored': mistake(
-    'persistence',
-    'acknowledged-entries',
-    [storesEntries, ''],
-    ['success: true })', 'success: true }); this.persist()'],
-  ),
-  'a log stored from a timer': mistake('persistence', 'acknowledged-entries', [
-    storesEntries,
-    'setTimeout(() => this.persist(), 0)',
-  ]),
-  "a follower's log that is not stored": mistake('persistence', 'acknowledged-entries', [storesEntries, '']),
-  "a leader's log that is not stored": mistake('persistence', 'acknowledged-entries', [
-    'command })\n    this.persist()',
-    'command })',
-  ]),
-
-  'an old snapshot installed': mistake('snapshots', 'state-machine-safety', [isNewer, 'true']),
-  'a snapshot compared only with the last one': mistake('snapshots', 'state-machine-safety', [
-    isNewer,
-    'args.lastIncludedIndex > this.lastIncludedIndex',
-  ]),
-  'a snapshot installed unless it is older than the last one': mistake('snapshots', 'state-machine-safety', [
-    isNewer,
-    'args.lastIncludedIndex >= this.lastIncludedIndex',
-  ]),
-  'an old snapshot that discards only the log': mistake('snapshots', 'acknowledged-entries', [
-    '    reply({ term: this.currentTerm })',
-    `if (args.term === this.currentTerm && args.lastIncludedIndex >= this.lastIncludedIndex) {
-      this.log = []; this.compact(args.lastIncludedIndex, args.lastIncludedTerm, args.data); this.commitIndex = this.lastIncludedIndex
-    }
-    reply({ term: this.currentTerm })`,
-  ]),
-  'a snapshot that discards the entries after it': mistake('snapshots', 'acknowledged-entries', [
-    'this.compact(args.',
-    'this.log = []; this.compact(args.',
-  ]),
-  'a snapshot that is not restored at the start': mistake('snapshots', 'state-machine-safety', [
-    'this.snapshot !== null',
-    'false',
-  ]),
-  'no compaction': mistake('snapshots', 'compaction', ['this.compact(index, this.termAt(index), data)', '']),
-}
 
 /** Runs a stage in this process, without the grader's limits. No timer can end an endless loop here, but the `vm` module can. */
 export async function gradeHere(source: string, stage: Stage, count = seedsDefault, from = 1): Promise<StageResult> {

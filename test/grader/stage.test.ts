@@ -1,24 +1,26 @@
 /** The scripted seeds come first, so a few of them prove much. mutants.test.ts runs all seeds, for every style and mistake. */
 import t from 'tap'
-import { claims, stages } from '../../lib/grader/report.js'
+import { claims, seedsDefault, stages } from '../../lib/grader/report.js'
+import { scenarioOf } from '../../lib/grader/scenarios/by-seed.js'
 import { shrinkSchedule } from '../../lib/grader/shrink.js'
 import { starter } from '../../lib/grader/starter.js'
 import { page } from '../documents.js'
-import { type Edit, edited, gradeHere, mistakes, plain, preVoting, styles, ticking } from './rafts.js'
+import { mistakes } from './mistakes.js'
+import { type Edit, edited, gradeHere, liberties, plain, preVoting, styles, ticking } from './rafts.js'
 
 t.setTimeout(180_000)
 
 t.test('correct Rafts of every style pass', async (t) => {
-  for (const [style, source] of Object.entries({ ...styles, ticking, preVoting }))
+  for (const [style, source] of Object.entries({ ...styles, ...liberties, ticking, preVoting }))
     for (const stage of stages) {
-      t.equal((await gradeHere(source, stage, 7)).failure, null, `${style}: ${stage}`)
-      t.equal((await gradeHere(source, stage, 3, 100)).failure, null, `${style}: ${stage}, random faults`)
+      t.equal((await gradeHere(source, stage, 12)).failure, null, `${style}: ${stage}`)
+      t.equal((await gradeHere(source, stage, 3, 350)).failure, null, `${style}: ${stage}, random faults`)
     }
 })
 
 t.test('each mistake fails its stage, with a short story that points at the rule', async (t) => {
   for (const [name, { stage, rule, edits }] of Object.entries(mistakes)) {
-    const { failure } = await gradeHere(edited(plain, ...edits), stage, 25)
+    const { failure } = await gradeHere(edited(plain, ...edits), stage)
     t.equal((failure?.mistake ?? failure)?.property, rule, name)
     t.ok(failure !== null && failure.story.length > 0 && failure.story.length <= 40, `${name}: the story is short`)
     t.equal(failure?.story.filter((step) => step.mistake !== undefined).length, failure?.mistake === null ? 0 : 1)
@@ -39,13 +41,13 @@ t.test('the starter runs, and fails because nobody campaigns', async (t) => {
 
 t.test('a voter may repeat its vote without comparing logs again', async (t) => {
   const repeating = edited(plain, ['&& isUpToDate', '&& (isUpToDate || this.votedFor === args.candidateId)'])
-  t.equal((await gradeHere(repeating, 'replication', 40, 85)).failure, null)
+  t.equal((await gradeHere(repeating, 'replication', 40, 200)).failure, null)
 })
 
 t.test('a pre-vote hides no mistake in the real vote', async (t) => {
   for (const name of ['two votes in a term', 'no up-to-date check', 'a vote that is not stored']) {
     const { stage, rule, edits } = mistakes[name]!
-    const { failure } = await gradeHere(edited(preVoting, ...edits), stage, 70)
+    const { failure } = await gradeHere(edited(preVoting, ...edits), stage)
     t.equal((failure?.mistake ?? failure)?.property, rule, name)
   }
 })
@@ -107,4 +109,28 @@ t.test('the manual names every property', async (t) => {
     Object.keys(claims).filter((name) => !page('guides/your-own-raft').includes(`\`${name}\``)),
     [],
   )
+})
+
+t.test("each rule in the manual's table names mistakes that are tested", async (t) => {
+  const rows = [...page('reference/grader-rules').matchAll(/^\| (?!Rule|---).* \| (.*) \|$/gm)]
+  t.ok(rows.length > 40)
+  t.strictSame(
+    rows.flatMap((row) => row[1]!.split('; ')).filter((name) => !(name in mistakes)),
+    [],
+  )
+})
+
+t.test('the default seeds replay every earlier scenario with snapshots, and leave room for random faults', async (t) => {
+  const names = (stage: (typeof stages)[number]) =>
+    Array.from({ length: seedsDefault }, (_, at) => scenarioOf(stage, at + 1).scenario.name)
+  const earlier = stages
+    .slice(0, 3)
+    .flatMap(names)
+    .filter((name) => !/random faults|, with restarts/.test(name))
+  const last = names('snapshots')
+  t.strictSame(
+    earlier.filter((name) => !last.includes(`${name}, with snapshots and restarts`)),
+    [],
+  )
+  t.ok(last.filter((name) => name === 'random faults').length > 100)
 })

@@ -1,4 +1,6 @@
 import { addressedTo, type Scenario } from '../director.js'
+import { momentMs } from '../reactions.js'
+import { campaignPast, keepDelivering, learnFromReply, momentsPerTimeout } from './reactions.js'
 
 export const healthyStart: Scenario = { name: 'the servers start on a healthy network', play: () => undefined }
 
@@ -67,6 +69,60 @@ export const electionScenarios: readonly Scenario[] = [
     play(d) {
       d.install(1)
       d.settle(d.allBut(1).slice(-d.world.judge.majority))
+    },
+  },
+  {
+    name: 'a leader or a candidate learns of a newer term from a reply',
+    play(d) {
+      const { a, b } = d.cast
+      d.campaign(b)
+      if (d.round % 3 !== 1) d.install(a)
+      d.forgetLeader(d.allBut(a))
+      for (let ahead = 0; ahead < 3; ahead++) campaignPast(d, b, a)
+      learnFromReply(d, a, b)
+    },
+  },
+  {
+    name: 'a server grants one vote after another, some of them twice',
+    play(d) {
+      const { a, b } = d.cast
+      const { options } = d.world
+      const [own] = d.round % 4 >= 2 ? addressedTo(d.campaign(b), [a]) : []
+      for (let done = 0; done < momentsPerTimeout; done++) {
+        const [request] = addressedTo(campaignPast(d, a, b), [b])
+        if (request === undefined) return
+        if (own !== undefined) {
+          // The voter learns of the term long before, in case a newer term resets its timer too.
+          d.exchange(own)
+          d.wait(b, d.some(0, options.timeoutMs))
+        }
+        d.deliver(request)
+        if (done === 0) d.deliver(request)
+        d.wait(b, momentMs(options))
+      }
+    },
+  },
+  {
+    name: 'a candidate loses, and hears the winner',
+    play(d) {
+      const { a, b, voters } = d.cast
+      const [first] = [d.campaign(a), d.campaign(b)]
+      for (const request of addressedTo(first, voters)) d.exchange(request)
+      keepDelivering(d, addressedTo(d.wake(a), d.round % 4 < 2 ? [b] : voters)[0])
+    },
+  },
+  {
+    name: 'old messages reach a leader',
+    play(d) {
+      const { a, b, voters } = d.cast
+      for (const request of d.campaign(a)) d.deliver(request)
+      d.install(b)
+      d.wake(b)
+      d.forgetLeader(voters)
+      const [first] = [d.campaign(a), d.campaign(voters[0])]
+      for (const request of first) d.exchange(request)
+      d.install(a)
+      for (const { name } of addressedTo(d.world.messages, [a]).slice(0, 24)) d.act({ kind: 'disturb', message: name })
     },
   },
 ]

@@ -1,4 +1,5 @@
 import { addressedTo, type Director, type Scenario } from '../director.js'
+import { refuseNewerCandidate } from './reactions.js'
 
 export const persistenceScenarios: readonly Scenario[] = [
   {
@@ -81,6 +82,13 @@ export const persistenceScenarios: readonly Scenario[] = [
       d.commit(1, d.allBut(1), d.some(1, 4))
       d.heartbeat(1, d.allBut(1))
       for (const id of d.all) d.restart(id)
+    },
+  },
+  {
+    name: 'a voter refuses a candidate of a newer term, and restarts',
+    play(d) {
+      refuseNewerCandidate(d)
+      d.examine(d.cast.voters[0])
     },
   },
 ]

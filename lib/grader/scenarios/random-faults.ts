@@ -39,7 +39,7 @@ export function randomFaults(stage: Stage): Scenario {
         ['election', 3, () => deliverSome(() => world.messages.slice(d.chance(0.5) ? -40 : 0))],
         ['replication', 4, () => act('submit', mostlyLeader())],
         ['replication', 4, () => commitWith(d, leader())],
-        ['persistence', 2, (id) => d.restart(id)],
+        ['persistence', 2, (id) => (d.chance(0.3) ? d.examine(id) : d.restart(id))],
         ['snapshots', 4, (id) => act('snapshot', d.chance(0.5) ? leader() : id)],
       ]
       const deck = moves.flatMap(([from, weight, move]) => (has(from) ? Array.from({ length: weight }, () => move) : []))

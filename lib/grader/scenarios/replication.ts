@@ -1,5 +1,7 @@
 import { pick } from '../../base/random.js'
-import { addressedTo, type Scenario } from '../director.js'
+import type { Message } from '../actions.js'
+import { addressedTo, type Director, type Scenario } from '../director.js'
+import { keepDelivering, refuseNewerCandidate } from './reactions.js'
 
 /** With a no-op, Figure 8 needs more old entries than one message carries. The largest backlog exceeds common limits. */
 const backlogs = [1, 1, 5, 2, 20, 3, 130]
@@ -64,8 +66,11 @@ export const replicationScenarios: readonly Scenario[] = [
       d.commit(a, d.allBut(a), d.some(0, 1))
       d.submit(a, d.some(3, 6))
       d.elect(b, voters)
+      // A pre-vote would stop the candidate after the commit.
+      const early = d.round >= 8 ? addressedTo(deposeAndCampaign(d, a, b), voters) : []
       d.commit(b, voters)
       d.sound(b)
+      for (const request of early) d.exchange(request)
       d.elect(a, voters)
       d.settle([a, ...voters])
     },
@@ -117,4 +122,72 @@ export const replicationScenarios: readonly Scenario[] = [
       d.heartbeat(b, [a])
     },
   },
+  {
+    name: 'a voter without a leader refuses a candidate of a newer term',
+    play: refuseNewerCandidate,
+  },
+  {
+    name: 'a follower hears its leader, whose requests do not fit its log',
+    play(d) {
+      const { a, b, voters } = d.cast
+      d.install(a)
+      d.commit(a, voters, d.some(1, 3))
+      d.elect(voters[0], d.allBut(voters[0]))
+      if (d.round % 4 >= 2) d.submit(voters[0])
+      keepDelivering(d, addressedTo(d.wake(voters[0]), d.round < 8 ? [b] : [a])[0])
+    },
+  },
+  {
+    name: 'a follower receives an old leaderCommit, and then leads',
+    play(d) {
+      const { a, b } = d.cast
+      d.install(a)
+      d.commit(a, d.allBut(a))
+      const old = addressedTo(d.wake(a), [b])
+      d.commit(a, d.allBut(a), d.some(1, 3))
+      d.announceCommit(a, [b])
+      for (const request of old) d.deliver(request)
+      d.elect(b, d.allBut(b))
+    },
+  },
+  {
+    name: "a request ends before a follower's diverged entries",
+    play(d) {
+      const { a, b, voters } = d.cast
+      // The follower's log is mended request by request, and it must show its log, or apply entries, half way.
+      d.install(a)
+      d.commit(a, d.allBut(a), d.some(0, 6))
+      d.submit(a, d.some(3, 8))
+      d.elect(b, voters)
+      const early = addressedTo(d.wake(b), [a])
+      d.commit(b, voters, d.some(1, 2))
+      for (const request of [...early, ...addressedTo(d.wake(b), [a])]) d.deliver(request)
+      d.forgetLeader(voters)
+      d.campaign(a)
+    },
+  },
+  {
+    name: "copies of a refusal send the leader back to before a follower's diverged entries",
+    play(d) {
+      const { a, b, voters } = d.cast
+      const [leader] = voters
+      d.install(a)
+      d.commit(a, d.allBut(a), d.some(6, 12))
+      d.submit(a, d.some(2, 4))
+      d.elect(b, voters)
+      d.commit(b, voters)
+      d.elect(leader, [b, ...voters.slice(1)])
+      d.commit(leader, [b, ...voters.slice(1)])
+      const refusals = addressedTo(d.wake(leader), [a]).flatMap((request) => d.deliver(request))
+      for (let copies = d.some(8, 14); copies > 0; copies--) for (const refusal of refusals) d.deliver(refusal)
+      d.loseAll()
+      d.announceCommit(leader, [a])
+    },
+  },
 ]
+
+/** The old leader learns of the new one's term, but of none of its entries. Returns its requests for votes. */
+function deposeAndCampaign(d: Director, old: number, leader: number): Message[] {
+  d.heartbeat(old, [leader])
+  return d.campaign(old)
+}

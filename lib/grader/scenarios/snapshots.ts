@@ -1,5 +1,8 @@
 import type { Message } from '../actions.js'
-import type { Director, Scenario } from '../director.js'
+import { addressedTo, type Director, type Scenario } from '../director.js'
+import { replyWaitMs } from '../reactions.js'
+import { applySome } from './mixed.js'
+import { keepDelivering, learnFromReply } from './reactions.js'
 
 export const snapshotScenarios: readonly Scenario[] = [
   {
@@ -10,7 +13,7 @@ export const snapshotScenarios: readonly Scenario[] = [
       d.commit(a, [b])
       const old = d.world.messages.filter(isSnapshotRequest)
       d.commit(a, [b, ...voters.slice(1)], d.some(1, 2))
-      if (d.round % 4 < 3) letApply(d)
+      if (d.round % 4 < 3) d.announceCommit(a, [b])
       if (d.round > 1 && d.chance(0.5)) d.snapshot(b)
       for (const request of old.slice(0, 1)) d.deliver(request)
       if (d.round > 1 && d.chance(0.5)) d.restart(b)
@@ -33,7 +36,7 @@ export const snapshotScenarios: readonly Scenario[] = [
       for (const request of slow) d.exchange(request)
       d.loseAll()
       d.commit(a, [b, ...voters.slice(1)], d.some(1, 2))
-      if (d.round % 4 < 3) letApply(d)
+      if (d.round % 4 < 3) d.announceCommit(a, [b])
       for (const request of late) d.deliver(request)
       d.elect(b, d.allBut(a))
     },
@@ -51,6 +54,7 @@ export const snapshotScenarios: readonly Scenario[] = [
       d.snapshot(a)
       d.loseAll()
       for (const request of d.wake(a).filter(isSnapshotRequest)) d.deliver(request)
+      if (d.round % 4 >= 2) d.restart(b)
       d.elect(b, d.allBut(a))
     },
   },
@@ -87,17 +91,109 @@ export const snapshotScenarios: readonly Scenario[] = [
       for (const id of d.all) d.restart(id)
     },
   },
+  {
+    name: "a request begins before the follower's snapshot, and brings new entries",
+    play(d) {
+      const { a, b, voters } = d.cast
+      d.install(a)
+      d.commit(a, voters)
+      // The follower's replies are lost, so the leader sends the same entries again.
+      d.wake(a)
+      for (const request of d.requests(a, [b])) d.deliver(request)
+      d.wait(b, replyWaitMs)
+      d.snapshot(b)
+      d.loseAll()
+      d.commit(a, [b, ...voters.slice(1)], d.some(1, 2))
+      d.sound(a)
+      d.elect(b, d.allBut(a))
+    },
+  },
+  {
+    name: 'a voter takes a snapshot, and restarts',
+    play(d) {
+      const { a, b, voters } = d.cast
+      applySome(d)
+      const [first, second] = [d.campaign(a), d.campaign(b)]
+      for (const request of addressedTo(first, voters)) d.exchange(request)
+      d.sound(a)
+      for (const voter of voters) {
+        d.snapshot(voter)
+        d.restart(voter)
+      }
+      for (const request of addressedTo(second, voters)) d.exchange(request)
+      d.sound(b)
+    },
+  },
+  {
+    name: 'a voter installs a snapshot, and restarts',
+    play(d) {
+      const { a, b, voters } = d.cast
+      leaveBehind(d, d.some(1, 3))
+      d.restart(a)
+      d.forgetLeader(d.allBut(a))
+      const [first, second] = [d.campaign(a), d.campaign(voters[0])]
+      for (const request of first) d.exchange(request)
+      d.sound(a)
+      d.replicate(a, [b])
+      d.restart(b)
+      for (const request of second) d.exchange(request)
+    },
+  },
+  {
+    name: 'a deposed leader sends a snapshot',
+    play(d) {
+      const { a, b, voters } = d.cast
+      leaveBehind(d, d.some(1, 3))
+      const [stale] = addressedTo(d.wake(a), [b])
+      d.forgetLeader([b, ...voters])
+      for (const request of addressedTo(d.campaign(voters[0]), [b])) d.deliver(request)
+      if (d.round < 8) learnFromReply(d, a, b)
+      if (stale === undefined) return
+      d.act({ kind: 'pester', message: stale.name })
+      d.install(voters[0])
+      d.commit(voters[0], d.allBut(voters[0]))
+      d.install(b)
+      d.act({ kind: 'disturb', message: stale.name })
+    },
+  },
+  {
+    name: 'a follower receives nothing but snapshots',
+    play(d) {
+      const { a, b, voters } = d.cast
+      // In some rounds, the first snapshot also brings a new term, or reaches a candidate or a leader.
+      if (d.round % 3 === 1) d.campaign(b)
+      if (d.round % 3 === 2) d.install(b)
+      d.elect(a, voters)
+      d.commit(a, voters, d.some(1, 3))
+      d.sound(a)
+      d.snapshot(a)
+      const [request] = addressedTo(d.wake(a), [b])
+      if (request === undefined || d.round < 6) return keepDelivering(d, request)
+      d.deliver(request)
+      d.examine(b)
+    },
+  },
+  {
+    name: 'the reply to a snapshot arrives after the leader has appended more',
+    play(d) {
+      const { a, b, voters } = d.cast
+      leaveBehind(d, d.some(1, 3))
+      const late = d
+        .wake(a)
+        .filter(isSnapshotRequest)
+        .flatMap((request) => d.deliver(request))
+      d.commit(a, voters, d.some(0, 2))
+      d.snapshot(a)
+      d.submit(a)
+      for (const reply of late) d.deliver(reply)
+      d.sound(a)
+      d.settle([a, b, ...voters.slice(1)])
+    },
+  },
 ]
 
 function isSnapshotRequest({ rpc, replyTo }: Message): boolean {
   return rpc.kind === 'installSnapshot' && replyTo === undefined
-}
-
-/** `b` learns the leader's commitIndex, and gets a moment in case it applies entries from a timer. */
-function letApply(d: Director): void {
-  const { a, b } = d.cast
-  d.heartbeat(a, [b])
-  d.wait(b, Math.ceil(d.world.options.timeoutMs / 8))
 }
 
 /** The leader commits without `b`, and takes a snapshot. */

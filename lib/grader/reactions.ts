@@ -1,0 +1,155 @@
+import type { Message } from './actions.js'
+import type { Findings } from './findings.js'
+import { isFromLeader, type Rpc } from './rpc.js'
+import type { Activity } from './subject.js'
+
+/** How a lone server of the student's Raft behaves. */
+export interface Habits {
+  /** About its longest election timeout. Every bound on simulated time is a multiple of it. */
+  readonly timeoutMs: number
+  /** The method of its pre-vote, if an election begins with one. */
+  readonly preVoteMethod?: string
+}
+
+/** A message that a server has received, and the time on that server's clock. */
+interface Receipt {
+  readonly message: Message
+  readonly term: number
+  readonly atMs: number
+}
+
+/** A Raft may gather its writes, and send or reply from a short timer. */
+export const replyWaitMs = 25
+/** A server may ignore candidates while it believes in a leader (§6). After this many timeouts, it cannot believe that. */
+export const loyalTimeouts = 2
+
+/** No election timeout is this short. */
+export function momentMs({ timeoutMs }: Habits): number {
+  return Math.ceil(timeoutMs / 16)
+}
+
+/** A pre-vote waits for no write, but may leave from a timer as short as this. */
+const sendWaitMs = 5
+const followAdvice = 'Take the newer term of every request and reply, also of one that you refuse, and become a follower'
+
+/** Judges how one server, from a start to a crash, reacts to what it receives: it takes newer terms, and resets its timer. */
+export class Reactions {
+  readonly #id: number
+  readonly #habits: Habits
+  readonly #findings: Findings
+  readonly #clock: { readonly nowMs: number }
+  /** The message with the highest term that the server had to take. */
+  #newest: Receipt | undefined
+  /** The last message for which it had to reset its election timer. */
+  #reset: Receipt | undefined
+  #leaderSeenMs: number
+  #requestSeenMs = Number.NEGATIVE_INFINITY
+  #candidateTerm = 0
+  #votedTerm = 0
+  /** Its last request to each peer, if it has received nothing since. */
+  readonly #awaited = new Map<number, { readonly rpc: Rpc; readonly atMs: number }>()
+
+  constructor(id: number, clock: { readonly nowMs: number }, habits: Habits, findings: Findings) {
+    this.#id = id
+    this.#clock = clock
+    this.#habits = habits
+    this.#findings = findings
+    this.#leaderSeenMs = clock.nowMs
+  }
+
+  /** The server's term is at least this. */
+  get term(): number {
+    return this.#newest?.term ?? 0
+  }
+
+  /** Whether what the server sends now may have been prepared before the last request arrived. */
+  mayBeLate(cause: Activity): boolean {
+    return cause === 'a timer' && this.#clock.nowMs - this.#requestSeenMs <= replyWaitMs
+  }
+
+  sent(to: number, method: string, rpc: Rpc, cause: Activity): void {
+    const { preVoteMethod, timeoutMs } = this.#habits
+    const isCandidacy = rpc.kind === 'requestVote' && rpc.term > this.#candidateTerm
+    const beginsElection = preVoteMethod === undefined ? isCandidacy : rpc.kind === 'other' && method === preVoteMethod
+    this.#awaited.set(to, { rpc, atMs: this.#clock.nowMs })
+    if (beginsElection && cause === 'a timer') this.#checkTimer(rpc)
+    if (isCandidacy) {
+      this.#candidateTerm = rpc.term
+      if (rpc.term <= this.term) this.#overlooks(`starts an election for term ${rpc.term}`, replyWaitMs)
+    } else if (isFromLeader(rpc)) {
+      this.#leaderSeenMs = this.#clock.nowMs
+      if (rpc.term < this.term) this.#overlooks(`still sends ${rpc.kind} of term ${rpc.term}`, timeoutMs)
+    }
+  }
+
+  /** Returns the judge of the reply, which may be sent later. */
+  receivedRequest(message: Message): (term: number, isAccepting: boolean) => void {
+    const { rpc } = message
+    const receipt = { message, term: rpc.term, atMs: this.#clock.nowMs }
+    const mayBeLoyal = receipt.atMs - this.#leaderSeenMs < loyalTimeouts * this.#habits.timeoutMs
+    this.#awaited.clear()
+    this.#requestSeenMs = receipt.atMs
+    if (isFromLeader(rpc)) this.#leaderSeenMs = receipt.atMs
+    if (isFromLeader(rpc) || !mayBeLoyal) this.#mustTake(receipt)
+    const newest = this.#newest
+    return (term, isAccepting) => {
+      const due = isAccepting && rpc.term > (newest?.term ?? 0) ? receipt : newest
+      if (due !== undefined && term < due.term) {
+        const words = `S${this.#id} replies to ${rpc.kind} with term ${term}, although it has received ${describe(due)}`
+        this.#findings.brokeRule('current-term', `${words}. ${followAdvice}. Reply with currentTerm`)
+      }
+      if (term === rpc.term) this.#repliedInTerm(receipt, isAccepting)
+    }
+  }
+
+  /** A Raft may drop a reply that it no longer waits for, so only a prompt reply binds it. */
+  receivedReply(message: Message): void {
+    const { from, rpc, term, isAccepting } = message
+    const atMs = this.#clock.nowMs
+    const awaited = this.#awaited.get(from)
+    this.#awaited.clear()
+    if (isAccepting) this.#leaderSeenMs = atMs
+    if (awaited?.rpc === rpc && awaited.atMs === atMs && rpc.term >= this.term && term > rpc.term)
+      this.#mustTake({ message, term, atMs })
+  }
+
+  #repliedInTerm(receipt: Receipt, isAccepting: boolean): void {
+    this.#mustTake(receipt)
+    if (isFromLeader(receipt.message.rpc)) this.#reset = receipt
+    // A repeated vote need not reset the timer again.
+    else if (isAccepting && receipt.term > this.#votedTerm && receipt.message.deliveries === 1) {
+      this.#votedTerm = receipt.term
+      this.#leaderSeenMs = this.#clock.nowMs
+      this.#reset = receipt
+    }
+  }
+
+  #mustTake(receipt: Receipt): void {
+    if (receipt.term > this.term) this.#newest = receipt
+  }
+
+  /** For `graceMs`, a server may still send what it had prepared. */
+  #overlooks(deed: string, graceMs: number): void {
+    const newest = this.#newest
+    if (newest === undefined || this.#clock.nowMs - newest.atMs <= graceMs) return
+    const words = `S${this.#id} ${deed}, although it has received ${describe(newest)}`
+    this.#findings.brokeRule('current-term', `${words}. ${followAdvice}`)
+  }
+
+  #checkTimer(rpc: Rpc): void {
+    if (this.#reset === undefined) return
+    const { message, term, atMs } = this.#reset
+    const elapsedMs = this.#clock.nowMs - atMs
+    const mayBeEarlier = rpc.kind === 'other' ? elapsedMs <= sendWaitMs : rpc.term <= term
+    if (mayBeEarlier || elapsedMs > momentMs(this.#habits)) return
+    const event = isFromLeader(message.rpc) ? `${message.method} from its leader` : 'its vote for'
+    const words = `S${this.#id} starts an election ${elapsedMs} ms after ${event} S${message.from}`
+    const advice =
+      'Reset the election timer when you grant a vote, and at every request of the current leader, even one that you refuse'
+    this.#findings.brokeRule('timer-reset', `${words}. ${advice}`)
+  }
+}
+
+function describe({ message: { from, method, replyTo }, term }: Receipt): string {
+  return `term ${term} in S${from}'s ${replyTo === undefined ? '' : 'reply to '}${method}`
+}

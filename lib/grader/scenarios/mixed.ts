@@ -1,0 +1,35 @@
+import type { Director, Scenario } from '../director.js'
+
+/** More restarts would leave nothing of the scenario. */
+const restartsMax = 3
+
+/** A scenario of an earlier stage, in which servers also restart, or take snapshots and restart. */
+export function mixed(scenario: Scenario, stage: 'persistence' | 'snapshots'): Scenario {
+  const hasSnapshots = stage === 'snapshots'
+  return {
+    ...scenario,
+    name: `${scenario.name}, with ${hasSnapshots ? 'snapshots and ' : ''}restarts`,
+    play(d) {
+      if (hasSnapshots) applySome(d)
+      const snapshotChance = hasSnapshots ? 1 / d.some(1, 3) : 0
+      let restarts = d.some(hasSnapshots ? 0 : 1, restartsMax)
+      d.afterDelivery = (id) => {
+        if (d.chance(snapshotChance)) d.snapshot(id)
+        if (d.chance(d.leads(id) ? 0.02 : 0.2) && restarts-- > 0) d.restart(id)
+      }
+      scenario.play(d)
+      d.afterDelivery = undefined
+      for (const id of d.all) if (d.chance(0.5)) d.examine(id)
+    },
+  }
+}
+
+/** Gives the servers something to take a snapshot of, and leaves them without a leader. */
+export function applySome(d: Director): void {
+  const { a } = d.cast
+  d.install(a)
+  d.commit(a, d.allBut(a), d.some(1, 3))
+  d.announceCommit(a, d.allBut(a))
+  d.restart(a)
+  d.forgetLeader(d.allBut(a))
+}

@@ -1,0 +1,46 @@
+/** Moves that show how a server reacts to a message. The scenarios of each RPC share them. */
+import type { Message } from '../actions.js'
+import { addressedTo, type Director } from '../director.js'
+import { loyalTimeouts, momentMs } from '../reactions.js'
+
+/** This many moments outlast any election timeout. */
+export const momentsPerTimeout = 22
+
+/** The request arrives again and again, and the receiver's election timer must not run out. */
+export function keepDelivering(d: Director, request: Message | undefined): void {
+  if (request === undefined) return
+  for (let done = 0; done < momentsPerTimeout; done++) {
+    d.deliver(request)
+    d.wait(request.to, momentMs(d.world.options))
+  }
+}
+
+/** `id` sends its next request to `ahead`, whose reply has a newer term. Then `id` has to show its own term. */
+export function learnFromReply(d: Director, id: number, ahead: number): void {
+  const request = addressedTo(d.leads(id) ? d.wake(id) : d.campaign(id), [ahead]).at(-1)
+  if (request === undefined) return
+  d.exchange(request)
+  if (d.round % 4 >= 2) d.redeliver(id, ({ rpc }) => rpc.term <= request.rpc.term)
+  d.wait(id, 2 * d.world.options.timeoutMs)
+  d.campaign(id)
+}
+
+/** `id` campaigns until its term is past that of `other`. Returns its last requests for votes. */
+export function campaignPast(d: Director, id: number, other: number): Message[] {
+  const { judge } = d.world
+  let requests = d.campaign(id)
+  for (let attempt = 0; attempt < 12 && judge.of(id).term <= judge.of(other).term; attempt++) requests = d.campaign(id)
+  return requests
+}
+
+/** The voters have long lost their leader, when a candidate with a newer term and an older log asks them. */
+export function refuseNewerCandidate(d: Director): void {
+  const { a, b, voters } = d.cast
+  d.install(a)
+  // A pre-vote would stop the candidate after the commit.
+  d.forgetLeader(d.allBut(a))
+  const early = d.campaign(b)
+  d.commit(a, voters)
+  for (const voter of voters) d.wait(voter, loyalTimeouts * d.world.options.timeoutMs)
+  for (const request of addressedTo([...early, ...campaignPast(d, b, voters[0])], voters)) d.deliver(request)
+}
