@@ -3,13 +3,14 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { createSecureContext } from 'node:tls'
 import { isDeepStrictEqual } from 'node:util'
+import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { invalid } from '../../model/validate.js'
+import type { Sealed } from '../../store/backup-rule.js'
 import { pemOf } from '../../store/nouns/service/http-routes.js'
 import type { View } from '../../store/view.js'
-import type { ControlWorld } from '../control/world.js'
 
 export interface CertificateWorld {
   readonly view: View
@@ -17,7 +18,11 @@ export interface CertificateWorld {
   open(secret: string): Uint8Array | undefined
 }
 
-export function certificateWorld(world: Pick<ControlWorld, 'store' | 'clock' | 'openSecret'>): CertificateWorld {
+export function certificateWorld(world: {
+  readonly store: { view(): View }
+  readonly clock: Clock
+  openSecret(secret: Sealed): Uint8Array
+}): CertificateWorld {
   const view = world.store.view()
   const open = (id: string): Uint8Array | undefined => {
     const secret = view.secret(id)
