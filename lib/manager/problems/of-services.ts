@@ -9,9 +9,9 @@ import { presentService } from '../control/present.js'
 import { type Answer, askService, closed, recovered, unknown } from './answer.js'
 import { crashOf, type Facts, type Found, joined } from './facts.js'
 import { closedEverywhere, ofReach } from './of-ports.js'
-import { ofTasks, tasksProblemId } from './of-tasks.js'
+import { endOfTasks, ofTasks, tasksProblemId } from './of-tasks.js'
 import { ofAutoscaler, ofErrors } from './of-traffic.js'
-import { isServer, slotsForEach } from './slot-troubles.js'
+import { slotsForEach } from './slot-troubles.js'
 
 /** A rollout may lack room for a moment, while a stopped task ends. */
 const stuckMs = 10_000
@@ -105,11 +105,9 @@ export function endOfRollout(facts: Facts, id: string): Answer {
     if (rollout?.canary?.state === 'waiting') return closed('a canary waits for its promotion')
     if (asleep) return closed('the service has gone to sleep')
     if (rollout !== undefined && rollout.phase !== 'completed') return unknown('a rollout is under way')
-    const serves = job !== undefined || (running > 0 && portCheck === undefined)
-    if (serves) return recovered
-    return isServer(service.spec)
-      ? unknown('no task serves yet', tasksProblemId(id))
-      : closed('it no longer waits, but no task runs now')
+    if (job !== undefined) return recovered
+    const tasks = running > 0 ? recovered : endOfTasks(facts, id)
+    return portCheck !== undefined || tasks.is === 'unknown' ? unknown('no task serves yet', tasksProblemId(id)) : tasks
   })
 }
 

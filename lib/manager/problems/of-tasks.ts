@@ -150,7 +150,7 @@ function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
   }
   if (kind === 'failing' || kind === 'looping')
     return {
-      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : 'ended'}${where}: ${task.message}`,
+      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : 'ended'}${where}: ${task.observed === 'complete' ? `${task.message} with code 0, but should keep running` : task.message}`,
       remedy: logs,
       ways: '',
     }

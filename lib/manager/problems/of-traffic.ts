@@ -39,7 +39,7 @@ export function ofErrors(facts: Facts, service: Service, shown: Shown, troubled:
     causes: [tasksProblemId(id), ...nodes.sort().map(nodeProblemId)],
     asEffect: `${qualifiedName(service, spec.name)} failed ${numbers}`,
     isLive: true,
-    ...(agoMs >= silentMs && { unknown: `no request has come for ${span(agoMs)}` }),
+    ...(agoMs >= silentMs && { unknown: `no request has come for ${span(agoMs)}; send a few to find out` }),
   }
 }
 
@@ -54,7 +54,7 @@ function recentErrors({ requestsOf }: Facts, id: string) {
 function lastErrors({ lastRequestsOf, wallMs }: Facts, shown: Shown) {
   const last = lastRequestsOf(shown.id)
   if (last === undefined || Math.round(last.failed) < errorsMin || Math.round(last.servedSince) > 0) return undefined
-  const [requests, errors, agoMs] = [last.failed + last.served, last.failed, wallMs - last.failedAtMs]
+  const [requests, errors, agoMs] = [last.failed + last.served, last.failed, wallMs - last.atMs]
   const keptMs = last.isMixed || entrancesOf(shown).length === 0 ? silentMs : unknownMsMax
   return errors >= shareOfErrors.ofFew * requests && agoMs < keptMs && !isSwitchedOff(shown)
     ? { requests, errors, agoMs }
@@ -69,10 +69,10 @@ export function endOfErrors(facts: Facts, id: string): Answer {
     if (last && isLow && (Math.round(last.servedSince) >= servedMin || (last.isMixed && errors >= 1))) return recovered
     if (entrancesOf(shown).length === 0 && !shown.ports?.length) return closed('the service no longer has a route or a port')
     if (last === undefined || last.failed === 0) return unknown('this manager has seen too few of its requests')
-    const [agoMs, hasSuccess] = [facts.wallMs - last.failedAtMs, last.isMixed || last.servedSince > 0]
+    const [agoMs, hasSuccess] = [facts.wallMs - last.atMs, last.isMixed || last.servedSince > 0]
     if (agoMs < (hasSuccess || entrancesOf(shown).length === 0 ? silentMs : unknownMsMax))
       return unknown('too few requests have succeeded since')
-    return closed(`too few requests have come for ${span(agoMs)} to tell whether it works`)
+    return closed(`too few requests have succeeded to tell, and none has come for ${span(agoMs)}`)
   })
 }
 

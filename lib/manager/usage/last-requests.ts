@@ -10,8 +10,8 @@ export interface LastRequests {
   readonly servedSince: number
   /** Whether successes came in the same report as the last failure. Their order is not known. */
   readonly isMixed: boolean
-  /** The time of the last failure, on the wall clock. */
-  readonly failedAtMs: number
+  /** When the last request ended, on the wall clock. */
+  readonly atMs: number
 }
 
 /** This many successes in a row end a series of failures. One could be a redirect, or a file that the failing code does not serve. */
@@ -20,19 +20,19 @@ export const servedMin = 3
 const weightMax = 20
 /** A proxy's report holds the latencies of this many seconds. */
 const reportSeconds = 2
-const none: LastRequests = { failed: 0, served: 0, servedSince: 0, isMixed: false, failedAtMs: 0 }
+const none: LastRequests = { failed: 0, served: 0, servedSince: 0, isMixed: false, atMs: 0 }
 
 /** Adds traffic that has lasted `seconds`. */
 export function withTraffic(before: LastRequests | undefined, traffic: Traffic, seconds: number, wallMs: number): LastRequests {
   const [was, failed, served] = [before ?? none, traffic.errorsPerSecond * seconds, servedPerSecond(traffic) * seconds]
-  if (failed === 0) return { ...was, servedSince: was.servedSince + served }
+  if (failed === 0) return served === 0 ? was : { ...was, servedSince: was.servedSince + served, atMs: wallMs }
   const weight = Math.round(was.servedSince) >= servedMin ? 0 : Math.min(1, weightMax / (was.failed + was.served))
   return {
     failed: weight * was.failed + failed,
     served: weight * (was.served + was.servedSince) + served,
     servedSince: 0,
     isMixed: served > 0,
-    failedAtMs: wallMs,
+    atMs: wallMs,
   }
 }
 

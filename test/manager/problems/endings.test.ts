@@ -10,6 +10,7 @@ import { OpenProblems } from '../../../lib/manager/problems/open-problems.js'
 import { type LastRequests, withTraffic } from '../../../lib/manager/usage/last-requests.js'
 import type { Run } from '../../../lib/model/lease.js'
 import type { Transfer } from '../../../lib/model/transfer.js'
+import { noTraffic } from '../../../lib/model/usage.js'
 import type { BenchCluster } from '../../orchestrator/bench-cluster.js'
 import { JobCluster } from '../../orchestrator/job-cluster.js'
 import { World } from '../../orchestrator/rollout/world.js'
@@ -99,6 +100,17 @@ t.test('a quiet site is judged by its last requests', async (t) => {
       }
     }
     t.match(follow(world, `route/${world.id}`)({ lastRequestsOf: () => last }), answer, `${words}, ${agoMs} ms ago`)
+  }
+})
+
+t.test('the first success after a silent night does not close the problem before the next ones end it', async (t) => {
+  const world = web('v1', site)
+  const look = follow(world, `route/${world.id}`)
+  const served = { ...noTraffic, requestsPerSecond: 1 }
+  let last = withTraffic(undefined, { ...served, errorsPerSecond: 1 }, 5, world.nowMs - dayMs / 2)
+  for (const answer of [/^unknown/, /^unknown/, /^recovered/]) {
+    last = withTraffic(last, served, 1, world.nowMs)
+    t.match(look({ lastRequestsOf: () => last }), answer)
   }
 })
 
