@@ -1,5 +1,6 @@
 /** Counts each client's requests in a key that expires with the window. The stored count stops at the limit. */
 
+import { systemClock } from '../base/system.js'
 import type { KeySpace, Remaining } from './key-space.js'
 
 interface Hits {
@@ -48,7 +49,7 @@ export class HitCounts {
     const [{ kv }, key] = [this.#keys, this.#keys.keyOf(client)]
     return this.#keys.inTurn(key, async (remaining) => {
       const refused = this.#refused.get(key)
-      if (refused !== undefined && refused.count > 0 && refused.endMs > Date.now()) return void refused.count--
+      if (refused !== undefined && refused.count > 0 && refused.endMs > systemClock.wallMs()) return void refused.count--
       if (((await this.#read(key, remaining))?.totalHits ?? 0) <= 0) return
       const add = (by: number) => kv.increment(key, by, { ...remaining(), ttlMs: this.#windowMs })
       // The window may have ended since the read, and the next window must not begin below zero.
@@ -86,13 +87,13 @@ export class HitCounts {
   /** A client over its limit is read every time, because another process may reset it. */
   async #count(key: string, size: number, remaining: Remaining): Promise<Counted> {
     const stored = await this.#read(key, remaining)
-    let [sum, endMs] = [stored?.totalHits ?? 0, stored?.resetTime.getTime() ?? Date.now() + this.#windowMs]
+    let [sum, endMs] = [stored?.totalHits ?? 0, stored?.resetTime.getTime() ?? systemClock.wallMs() + this.#windowMs]
     const counts: number[] = []
     // This repeats only if the count fell after the read, as at the end of a window.
     while (counts.length < size && sum < this.#limit) {
       const [before, by] = [sum, Math.min(size - counts.length, this.#limit - sum)]
       sum = await this.#keys.kv.increment(key, by, { ...remaining(), ttlMs: this.#windowMs })
-      if (sum === by && before > 0) endMs = Date.now() + this.#windowMs
+      if (sum === by && before > 0) endMs = systemClock.wallMs() + this.#windowMs
       if (sum === by) this.#refused.delete(key)
       for (let count = sum - by + 1; count <= sum; count++) counts.push(Math.max(1, count))
     }
@@ -104,17 +105,20 @@ export class HitCounts {
   #remember(key: string, count: number, endMs: number): void {
     if (count === 0) return
     for (const [oldest, refused] of this.#refused) {
-      if (refused.endMs > Date.now() && this.#refused.size < refusedClientsMax) break
+      if (refused.endMs > systemClock.wallMs() && this.#refused.size < refusedClientsMax) break
       this.#refused.delete(oldest)
     }
     const earlier = this.#refused.get(key)
-    this.#refused.set(key, { count: count + (earlier !== undefined && earlier.endMs > Date.now() ? earlier.count : 0), endMs })
+    this.#refused.set(key, {
+      count: count + (earlier !== undefined && earlier.endMs > systemClock.wallMs() ? earlier.count : 0),
+      endMs,
+    })
   }
 
   async #read(key: string, remaining: Remaining): Promise<Hits | undefined> {
     const { value, expiresAt } = await this.#keys.kv.read(key, remaining())
     // The leader deletes an expired key a moment later.
-    if (value === undefined || expiresAt === undefined || expiresAt.getTime() <= Date.now()) return undefined
+    if (value === undefined || expiresAt === undefined || expiresAt.getTime() <= systemClock.wallMs()) return undefined
     return { totalHits: Number(new TextDecoder().decode(value)) || 0, resetTime: expiresAt }
   }
 }

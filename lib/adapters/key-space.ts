@@ -1,6 +1,7 @@
 /** The keys of one store of sessions or counts. */
 
 import { createHash } from 'node:crypto'
+import { systemClock } from '../base/system.js'
 import type { KeyEntry, KV } from '../contract/kv.js'
 import { transactionItemsMax } from '../model/kv.js'
 
@@ -31,8 +32,8 @@ export class KeySpace {
 
   /** Starts the time limit of one operation. */
   begin(): Remaining {
-    const endMs = performance.now() + this.#deadlineMs
-    return () => ({ deadlineMs: Math.max(1, Math.floor(endMs - performance.now())) })
+    const endMs = systemClock.now() + this.#deadlineMs
+    return () => ({ deadlineMs: Math.max(1, Math.floor(endMs - systemClock.now())) })
   }
 
   /** Runs the operations on one key in order, so that they do not conflict. Waiting counts against the time limit. */

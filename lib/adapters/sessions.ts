@@ -1,6 +1,7 @@
 /** Sessions as expiring keys, for both session stores. */
 
 import { isSkeinError, SkeinError } from '../base/errors.js'
+import { real } from '../base/timers.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { KeyEntry } from '../contract/kv.js'
 import { ttlMsMax } from '../model/kv.js'
@@ -78,8 +79,8 @@ export class Sessions {
 /** Calls back outside the promise, so that an exception in the app's callback is not taken for a failure of the store. */
 export function callBack<T>(work: () => Promise<T>, callback: ((error: unknown, result?: T) => void) | undefined): void {
   work().then(
-    (result) => process.nextTick(() => callback?.(null, result)),
-    (error: unknown) => process.nextTick(() => callback?.(error)),
+    (result) => real.nextTick(() => callback?.(null, result)),
+    (error: unknown) => real.nextTick(() => callback?.(error)),
   )
 }
 

@@ -1,4 +1,4 @@
-import { setImmediate } from 'node:timers/promises'
+import { setImmediate } from '../base/timers.js'
 
 /**
  * Items per turn of the event loop. Starting or stopping a task takes up to a millisecond. A larger batch delays heartbeats,

@@ -2,6 +2,7 @@ import { inspect } from 'node:util'
 import createDebug from 'debug'
 import { isError, messageOf } from './errors.js'
 import type { Logger } from './logger.js'
+import { real } from './timers.js'
 import { visible } from './visible.js'
 
 /** Everything goes to `DEBUG=skein:*`; nothing is printed unless asked for. */
@@ -66,7 +67,7 @@ function toStderr(text: string): void {
     if (--unwritten === 0) stderr.off('error', ignore)
   }
   // The stream emits its error just after the callback.
-  stderr.write(text, () => setImmediate(done))
+  stderr.write(text, () => real.setImmediate(done))
 }
 
 /** One line: the message, the fields that it lacks in brackets, and then the cause. Numbers are left to the message. */

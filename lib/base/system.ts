@@ -3,21 +3,22 @@ import { randomFillSync } from 'node:crypto'
 import { lookup } from 'node:dns/promises'
 import type { Clock } from './clock.js'
 import type { Random } from './random.js'
+import { real } from './timers.js'
 
 export const systemClock: Clock = {
   // Avoids `performance`, because loading that module adds a millisecond to every process start.
   now() {
-    const [seconds, nanoseconds] = process.hrtime()
+    const [seconds, nanoseconds] = real.hrtime()
     return seconds * 1000 + nanoseconds / 1e6
   },
-  wallMs: () => Date.now(),
+  wallMs: () => real.Date.now(),
   after(delayMs, act) {
-    const timer = setTimeout(act, delayMs)
-    return () => clearTimeout(timer)
+    const timer = real.setTimeout(act, delayMs)
+    return () => real.clearTimeout(timer)
   },
   every(periodMs, act) {
-    const timer = setInterval(act, periodMs)
-    return () => clearInterval(timer)
+    const timer = real.setInterval(act, periodMs)
+    return () => real.clearInterval(timer)
   },
 }
 

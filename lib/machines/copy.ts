@@ -1,9 +1,9 @@
 /** One manager's copy of a machine. It follows the tables outside Raft's apply step, so the app's code cannot damage them. */
-import { setImmediate } from 'node:timers/promises'
 import { whenAborted } from '../base/abort.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
+import { setImmediate } from '../base/timers.js'
 import type { StateMachine } from '../contract/machines.js'
 import { type Digest, type Machine, plainName } from '../model/machine.js'
 import type { View } from '../store/view.js'

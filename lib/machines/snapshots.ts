@@ -1,8 +1,8 @@
 /** Calls an app's `snapshot` and `restore` without blocking the event loop for long. */
-import { setImmediate } from 'node:timers/promises'
 import { types } from 'node:util'
 import { abortable, whenAborted } from '../base/abort.js'
 import type { Clock } from '../base/clock.js'
+import { setImmediate } from '../base/timers.js'
 import type { StateMachine } from '../contract/machines.js'
 import { checkpointBytesMax } from '../model/machine.js'
 import { dismissPromise } from './failure.js'

@@ -1,3 +1,4 @@
+import { requireRealTimers } from '../base/timers.js'
 import { type ClientOptions, connect as connectHere } from '../client/connect.js'
 import type { Client } from '../contract/cluster.js'
 import { hangMsOf, type ThreadOptions } from './thread-options.js'
@@ -21,6 +22,7 @@ export interface ConnectOptions extends ClientOptions, ThreadOptions {}
  * await client.stop()
  */
 export async function connect(url: string, o: ConnectOptions = {}): Promise<Client> {
+  requireRealTimers()
   const hangMs = hangMsOf(o)
   if (hangMs === undefined) return await connectHere(url, o)
   const { connectInThread } = await import('./thread/threaded-client.js')

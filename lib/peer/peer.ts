@@ -2,6 +2,7 @@ import { hostname } from 'node:os'
 import { type Deferred, deferred } from '../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
+import { requireRealTimers } from '../base/timers.js'
 import { AppSide, type Holders } from '../client/app-side.js'
 import { clusterOver } from '../client/cluster.js'
 import { LinkCaller } from '../client/connection/link-caller.js'
@@ -17,6 +18,7 @@ import type { NodeRole } from '../model/node.js'
 import { AppEvents, warnIfUnknown } from './app-events.js'
 import { ClusterMembers } from './cluster-members.js'
 import { OwnDirectory } from './directory/data-directory.js'
+import { warnOfNodemon } from './directory/nodemon.js'
 import { isModule, loadDrivers } from './driver-module.js'
 import { EventSources } from './event-sources.js'
 import { applyRestartOptions } from './joining/restart-options.js'
@@ -66,6 +68,7 @@ import { settleRole, startAgent, startControlFileEarly, startRoles } from './wir
  * process.once('SIGTERM', () => peer.stop())
  */
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
+  requireRealTimers()
   const hangMs = hangMsOf(options)
   if (hangMs === undefined) return await createPeerOver({}, options)
   const { createPeerInThread } = await import('./thread/threaded-peer.js')
@@ -304,11 +307,9 @@ class RunningPeer extends ClusterMembers implements Peer {
   }
 
   async #openDirectory(): Promise<void> {
-    this.#state.directory = await OwnDirectory.open(
-      this.#state.options.dir,
-      this.#state.chores,
-      (error) => void this.#fail(error),
-    )
+    const { dir, logger } = this.#state.options
+    if (dir !== undefined) await warnOfNodemon(dir, logger)
+    this.#state.directory = await OwnDirectory.open(dir, this.#state.chores, (error) => void this.#fail(error))
   }
 
   #watchFailures(): void {

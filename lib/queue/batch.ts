@@ -1,11 +1,13 @@
 /** How the parts of a request are gathered. */
+
+import { queueMicrotask, real } from '../base/timers.js'
 import { transactionBytesMax } from '../model/kv.js'
 import { jobsPerCommand } from '../model/queue.js'
 import type { Weight } from './input.js'
 
 /** Runs `act` after the promises that can settle now, without the delay of a timer. */
 export function soon(act: () => void): void {
-  queueMicrotask(() => process.nextTick(act))
+  queueMicrotask(() => real.nextTick(act))
 }
 
 /** How many of the parts from `from` on fit into one request. The first always does. */

@@ -1,6 +1,6 @@
 /** The public `Queue` object. */
-import { setImmediate } from 'node:timers/promises'
 import { customAlphabet } from 'nanoid'
+import { setImmediate } from '../base/timers.js'
 import type { Call, CallHead } from '../contract/call.js'
 import { headOf, refuseUnknown, sharedOptions } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'

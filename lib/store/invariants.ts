@@ -1,5 +1,6 @@
 /** What must hold in the tables after every command; checked after a restore and by the tests. */
-import { setImmediate } from 'node:timers/promises'
+
+import { setImmediate } from '../base/timers.js'
 import { levelOf } from '../model/level.js'
 import { isTerminal, rank, type Task, taskId } from '../model/task.js'
 import type { Tables } from './tables.js'

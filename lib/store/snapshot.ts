@@ -3,8 +3,8 @@
  * the row count. The stream is cut into chunks of at most `snapshotChunkBytes`, regardless of frame boundaries.
  */
 
-import { setImmediate } from 'node:timers/promises'
 import { SkeinError } from '../base/errors.js'
+import { setImmediate } from '../base/timers.js'
 import { decode, encode } from '../wire/codec.js'
 import { anything, array, natural, read, string } from '../wire/decode.js'
 import { brokenInvariantsInTurns } from './invariants.js'

@@ -1,4 +1,6 @@
 /** The data and the results of jobs as bytes. Only values that come back unchanged are accepted. */
+
+import { types } from 'node:util'
 import { decode, encode } from './codec.js'
 import { depthMax } from './scan.js'
 
@@ -33,7 +35,7 @@ function faultOf(value: unknown, depth: number, budget: { bytes: number }): stri
     return value.isWellFormed() ? undefined : ': expected whole characters; the text was cut through one'
   if (value === null || typeof value === 'number' || typeof value === 'boolean' || value instanceof Uint8Array) return undefined
   if (typeof value !== 'object') return notPlain(value === undefined ? 'undefined' : `a ${typeof value}`)
-  if (value instanceof Date) return Number.isNaN(value.getTime()) ? notPlain('an invalid date') : undefined
+  if (types.isDate(value)) return Number.isNaN(value.getTime()) ? notPlain('an invalid date') : undefined
   if (depth >= depthMax) return `: nested deeper than ${depthMax - 1} levels, or circular`
   if (Array.isArray(value)) {
     for (let at = 0; at < value.length; at++) {

@@ -12,6 +12,7 @@ import {
   MessageType,
   type Room,
 } from 'socket.io-adapter'
+import { real } from '../../base/timers.js'
 import type { Channel, Listener } from './channel.js'
 import { encodeMessage } from './codec.js'
 
@@ -125,7 +126,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
       return ack(error, [])
     }
     const failure = this.#channel.probe().catch((error: unknown) => error)
-    const finish: Acknowledge = (error, answers) => void failure.then((cause) => process.nextTick(ack, cause ?? error, answers))
+    const finish: Acknowledge = (error, answers) => void failure.then((cause) => real.nextTick(ack, cause ?? error, answers))
     await super.serverSideEmit([...event, finish])
   }
 

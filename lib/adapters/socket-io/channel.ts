@@ -1,6 +1,8 @@
 /** Connects one socket.io server with the others. All its namespaces share two topics: one for all servers, one for answers. */
 
 import { nanoid } from 'nanoid'
+import { systemClock } from '../../base/system.js'
+import { real } from '../../base/timers.js'
 import type { Topics } from '../../contract/topics.js'
 import { decodeMessage } from './codec.js'
 import { Outbox } from './outbox.js'
@@ -62,7 +64,7 @@ export class Channel {
 
   report(error: unknown): void {
     // Outside the current call, so that an exception in the app's listener cannot end a subscription.
-    process.nextTick(this.#settings.onError, error)
+    real.nextTick(this.#settings.onError, error)
   }
 
   #topicOf(to: string): string {
@@ -74,10 +76,10 @@ export class Channel {
     const onGap = (): void => {
       if (method === 'receive') for (const listener of this.#listeners.values()) listener.noticeGap()
     }
-    const trimming = setInterval(() => joiner.trim(performance.now()), 10_000).unref()
+    const trimming = real.setInterval(() => joiner.trim(systemClock.now()), 10_000).unref()
     try {
       for await (const part of this.#topics.subscribe(topic, { signal, onGap })) {
-        const bytes = isPart(part) && part.from !== this.id ? joiner.take(part, performance.now()) : undefined
+        const bytes = isPart(part) && part.from !== this.id ? joiner.take(part, systemClock.now()) : undefined
         const message = (bytes && decodeMessage(bytes)) as { readonly nsp: string } | null | undefined
         try {
           if (message) this.#listeners.get(message.nsp)?.[method](message)
@@ -86,7 +88,7 @@ export class Channel {
         }
       }
     } finally {
-      clearInterval(trimming)
+      real.clearInterval(trimming)
     }
   }
 }

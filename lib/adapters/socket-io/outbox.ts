@@ -2,6 +2,7 @@
 
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
+import { systemClock } from '../../base/system.js'
 import type { Topics } from '../../contract/topics.js'
 import { heldBytesOf } from '../../model/topic-backlog.js'
 import { type Part, split } from './parts.js'
@@ -31,7 +32,7 @@ export class Outbox {
   /** When sending began, or the leader last took a part. A wait behind earlier messages is not a wait for a leader. */
   #movedMs = 0
 
-  constructor(topics: Pick<Topics, 'broadcast'>, from: string, deadlineMs: number, nowMs = () => performance.now()) {
+  constructor(topics: Pick<Topics, 'broadcast'>, from: string, deadlineMs: number, nowMs = () => systemClock.now()) {
     this.#topics = topics
     this.#from = from
     this.#deadlineMs = deadlineMs

@@ -1,9 +1,9 @@
 /** The lines that a node keeps of each service, bounded by age and size. One loop does all writing and deleting. */
-import { setImmediate } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import type { Logger } from '../../base/logger.js'
+import { setImmediate } from '../../base/timers.js'
 import { piecesMax } from '../../contract/log-search.js'
 import { lineBytesMax } from '../../drivers/line-splitter.js'
 import { gapRecord, recordAt } from '../../drivers/log-book.js'

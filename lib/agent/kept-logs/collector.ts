@@ -2,10 +2,10 @@
  * Copies the output of this node's tasks to the archive. A unit with `copyOutput` hands its records over as it writes them. Any
  * other unit is read through `logs`: a container from its start, and a task of another driver once a poll has found a line.
  */
-import { setImmediate } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import { settlesWithin } from '../../base/pause.js'
+import { setImmediate } from '../../base/timers.js'
 import { linesPerTurn } from '../../contract/log-search.js'
 import type { AssignedTask } from '../../contract/peers/session.js'
 import type { Unit } from '../../drivers/driver.js'

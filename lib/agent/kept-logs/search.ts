@@ -1,7 +1,7 @@
 /** A node's answer about the lines that it has of a service. It reads the newest segments first, and stops when it has enough. */
 import { isUtf8 } from 'node:buffer'
-import { setImmediate } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
+import { setImmediate } from '../../base/timers.js'
 import {
   isSearch,
   LineMatcher,

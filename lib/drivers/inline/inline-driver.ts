@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.js'
 import { deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { real } from '../../base/timers.js'
 import { refuseUnknown } from '../../model/options.js'
 import type { Assigned, LogOptions, RecordSink, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../driver.js'
 import { hostShare } from '../host-share.js'
@@ -123,9 +124,9 @@ class InlineUnit implements Unit {
     if (this.#state === 'prepared') this.#end({ code: abandonedCode, why: 'stopped before it started' })
     if (this.#state === 'ended') return void (await this.#ended.promise)
     this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', 'the task was asked to stop', { what: this.#task.id }))
-    const timer = setTimeout(() => this.#end({ code: abandonedCode, why: 'did not stop within its grace' }), graceMs)
+    const timer = real.setTimeout(() => this.#end({ code: abandonedCode, why: 'did not stop within its grace' }), graceMs)
     await this.#ended.promise
-    clearTimeout(timer)
+    real.clearTimeout(timer)
   }
 
   async remove(): Promise<void> {

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { real } from '../../base/timers.js'
 import type { ExecOptions, LogOptions, RecordSink, Unit, UnitEnd, UnitLogLine, UnitStats, UnitUsage } from '../driver.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { LogBook } from '../log-book.js'
@@ -154,8 +155,8 @@ export class ProcessUnit implements Unit {
     const forceAtMs = performance.now() + graceMs
     if (this.#stop === undefined) this.#signal(this.#command.stopSignal)
     else if (this.#stop.atMs <= forceAtMs) return
-    clearTimeout(this.#stop?.timer)
-    const timer = setTimeout(() => this.#force(), graceMs)
+    real.clearTimeout(this.#stop?.timer)
+    const timer = real.setTimeout(() => this.#force(), graceMs)
     this.#stop = { atMs: forceAtMs, graceMs, timer }
   }
 
@@ -192,7 +193,7 @@ export class ProcessUnit implements Unit {
     await this.#emptyGroup(group)
     this.#isGroupEmpty = true
     this.#host.trees.delete(group)
-    clearTimeout(this.#stop?.timer)
+    real.clearTimeout(this.#stop?.timer)
     try {
       await this.#host.ended(group)
     } catch {

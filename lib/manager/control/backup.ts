@@ -1,9 +1,9 @@
 /** Makes a backup from this manager's own tables. Every manager has the full state, so the leader need not do the work. */
 
-import { setImmediate } from 'node:timers/promises'
 import { backupWithCopies, type CopyPart } from '../../backup/index.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
+import { setImmediate } from '../../base/timers.js'
 import { fetchPieces } from '../../blobs/index.js'
 import type { Bulk } from '../../contract/peers/bulk.js'
 import type { StoredBlob } from '../../model/blob.js'

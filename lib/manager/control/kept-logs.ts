@@ -1,8 +1,8 @@
 /** Gathers the lines that the nodes have of a service. Every node is asked, because no table says where its tasks once ran. */
 import { setMaxListeners } from 'node:events'
-import { setImmediate } from 'node:timers/promises'
 import { abortable } from '../../base/abort.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
+import { setImmediate } from '../../base/timers.js'
 import { isSearch, type LogLimit, linesPerTurn, NewestLines, searchLimit } from '../../contract/log-search.js'
 import type { LogLine, LogRequest, NodeLine } from '../../contract/logs.js'
 import type { Node } from '../../model/node.js'

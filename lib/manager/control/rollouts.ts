@@ -1,8 +1,8 @@
 /** The verbs about rollouts, rollbacks and plans. */
 
-import { setImmediate } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
+import { setImmediate } from '../../base/timers.js'
 import type { rolloutVerbs } from '../../contract/rollouts.js'
 import type { Sight } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'

@@ -1,7 +1,7 @@
 /** The verbs about services. */
 
-import { setImmediate } from 'node:timers/promises'
 import { SkeinError } from '../../base/errors.js'
+import { setImmediate } from '../../base/timers.js'
 import type { Endpoint } from '../../contract/networks.js'
 import type { List } from '../../contract/objects.js'
 import type { Service } from '../../contract/service-state.js'

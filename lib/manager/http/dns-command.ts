@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
+import { real } from '../../base/timers.js'
 
 export interface DnsRecord {
   /** Fully qualified, with the final dot. */
@@ -58,7 +59,9 @@ export async function runDnsCommand(action: 'present' | 'cleanup', record: DnsRe
   // A program that the command leaves running may keep the pipes open, so their end is not awaited.
   const ending = await new Promise<string | undefined>((resolve) => {
     child.on('error', ({ code }: NodeJS.ErrnoException) => resolve(`could not be started (${code})`))
-    child.on('exit', (code, name) => setImmediate(resolve, code === 0 ? undefined : `ended with ${name ?? `exit code ${code}`}`))
+    child.on('exit', (code, name) =>
+      real.setImmediate(resolve, code === 0 ? undefined : `ended with ${name ?? `exit code ${code}`}`),
+    )
   })
   cancel()
   signal.removeEventListener('abort', abort)

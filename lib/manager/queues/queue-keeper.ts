@@ -6,6 +6,7 @@
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import { queueMicrotask } from '../../base/timers.js'
 import type { Params } from '../../contract/control.js'
 import { type JobEnding, queueMarkMs, type WorkerNotice } from '../../contract/queues.js'
 import { nameKey } from '../../model/lease.js'

@@ -1,3 +1,5 @@
+import { real } from '../../base/timers.js'
+
 /** Schedules the runner's next turn. Requests before that turn share it. */
 export class Turns {
   readonly #take: () => void
@@ -9,11 +11,11 @@ export class Turns {
 
   /** After the poll phase, so that messages from several sockets share frames, writes and syncs. */
   afterPoll(): void {
-    this.#immediate ??= setImmediate(this.#takeAfterPoll)
+    this.#immediate ??= real.setImmediate(this.#takeAfterPoll)
   }
 
   cancel(): void {
-    clearImmediate(this.#immediate)
+    real.clearImmediate(this.#immediate)
     this.#immediate = undefined
   }
 

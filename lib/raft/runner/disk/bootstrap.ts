@@ -1,8 +1,8 @@
 /** Creates a peer's initial log, and aligns the state machine with the log at startup. */
 import { join } from 'node:path'
-import { setImmediate } from 'node:timers/promises'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
+import { setImmediate } from '../../../base/timers.js'
 import {
   type ConfState,
   type Entry,

@@ -1,4 +1,5 @@
 import type { Clock } from '../../../base/clock.js'
+import { real } from '../../../base/timers.js'
 import { type Summary, Tally } from '../summary.js'
 
 /**
@@ -36,7 +37,7 @@ export class Ticker {
 
   stop(): void {
     this.#cancel?.()
-    clearImmediate(this.#immediate)
+    real.clearImmediate(this.#immediate)
     this.#immediate = undefined
   }
 
@@ -48,7 +49,7 @@ export class Ticker {
     this.missed += Math.max(0, elapsed - 1)
     if (this.#immediate !== undefined) return
     // Immediates run after the poll phase, so messages waiting in the sockets are stepped before the tick.
-    this.#immediate = setImmediate(() => {
+    this.#immediate = real.setImmediate(() => {
       this.#immediate = undefined
       this.#lagSeconds.add(Math.max(0, this.#clock.now() - dueMs) / 1_000)
       this.#tick()

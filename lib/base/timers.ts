@@ -1,0 +1,60 @@
+/**
+ * Node's own timers, also while an app's test has faked the global ones. A peer that loses a single immediate would hang for good.
+ * Code that runs in an app's process takes them from here, or from a `Clock`.
+ */
+import timers from 'node:timers'
+import { SkeinError } from './errors.js'
+
+interface Fake {
+  readonly name: string
+  /** Jest, Vitest and Sinon keep each original here, as `_setTimeout`. */
+  readonly clock?: Readonly<Record<string, unknown>>
+  readonly isMock?: boolean
+  readonly _isMockFunction?: boolean
+}
+
+function original<Owner, Name extends keyof Owner & string>(owner: Owner, name: Name): Owner[Name] {
+  return ((owner[name] as Fake).clock?.[`_${name}`] ?? owner[name]) as Owner[Name]
+}
+
+function capture() {
+  return {
+    setTimeout: original(timers, 'setTimeout'),
+    clearTimeout: original(timers, 'clearTimeout'),
+    setInterval: original(timers, 'setInterval'),
+    clearInterval: original(timers, 'clearInterval'),
+    setImmediate: original(timers, 'setImmediate'),
+    clearImmediate: original(timers, 'clearImmediate'),
+    nextTick: original(process, 'nextTick'),
+    hrtime: original(process, 'hrtime'),
+    Date: original(globalThis, 'Date'),
+  }
+}
+
+export const real = capture()
+
+/** The fakes of node:test, and the legacy fakes of Jest, hide their originals. */
+function hasFakes(): boolean {
+  return Object.values<Fake>(real).some((each) => each.name.startsWith('bound #') || each.isMock || each._isMockFunction)
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if skein has never seen the real timers */
+export function requireRealTimers(): void {
+  if (hasFakes()) Object.assign(real, capture())
+  if (!hasFakes()) return
+  const words =
+    'fake timers were on when skein was imported, and hide the real ones; import skein first, and enable them afterwards'
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'timers' })
+}
+
+/** As that of `node:timers/promises`. */
+export function setImmediate(): Promise<void> {
+  return new Promise((resolve) => real.setImmediate(resolve))
+}
+
+const resolved = Promise.resolve()
+
+/** As the global function. */
+export function queueMicrotask(act: () => void): void {
+  void resolved.then(act)
+}
