@@ -5,6 +5,7 @@
 
 import type { SessionStore } from '@fastify/session'
 import type { Cluster } from '../contract/cluster.js'
+import { warn } from './options.js'
 import type { SessionStoreOptions } from './session-options.js'
 import { type SessionRecord, sessionOf } from './session-record.js'
 import { callBack, Sessions } from './sessions.js'
@@ -26,6 +27,7 @@ type Session = Parameters<SessionStore['set']>[1]
  */
 export function sessionStore(cluster: Pick<Cluster, 'kv'>, options: SessionStoreOptions = {}): SessionStore {
   const sessions = new Sessions(cluster, options)
+  let isWarned = false
   return {
     get(id, callback) {
       callBack(async () => {
@@ -36,6 +38,10 @@ export function sessionStore(cluster: Pick<Cluster, 'kv'>, options: SessionStore
     set(id, session, callback) {
       callBack(async () => {
         const given = sessions.recordOf(id, session)
+        if (!isWarned && 'isModified' in session && !('__fastifySessionMetadata' in given.data)) {
+          isWarned = true
+          warn('sessionStore', 'with this release of @fastify/session, a request in flight can undo a logout; upgrade to 11.2.2')
+        }
         await sessions.save(id, () => given)
       }, callback)
     },

@@ -97,22 +97,23 @@ export class HitCounts {
       if (sum === by) this.#refused.delete(key)
       for (let count = sum - by + 1; count <= sum; count++) counts.push(Math.max(1, count))
     }
-    this.#remember(key, size - counts.length, endMs)
+    // The count goes on in this process, so that a limit above `limitMax` is still reached.
+    sum += this.#remember(key, size - counts.length, endMs)
     while (counts.length < size) counts.push(++sum)
     return { counts, endMs }
   }
 
-  #remember(key: string, count: number, endMs: number): void {
-    if (count === 0) return
+  /** Returns how many requests were remembered before. */
+  #remember(key: string, count: number, endMs: number): number {
+    if (count === 0) return 0
     for (const [oldest, refused] of this.#refused) {
       if (refused.endMs > systemClock.wallMs() && this.#refused.size < refusedClientsMax) break
       this.#refused.delete(oldest)
     }
     const earlier = this.#refused.get(key)
-    this.#refused.set(key, {
-      count: count + (earlier !== undefined && earlier.endMs > systemClock.wallMs() ? earlier.count : 0),
-      endMs,
-    })
+    const before = earlier !== undefined && earlier.endMs > systemClock.wallMs() ? earlier.count : 0
+    this.#refused.set(key, { count: count + before, endMs })
+    return before
   }
 
   async #read(key: string, remaining: Remaining): Promise<Hits | undefined> {

@@ -1,5 +1,6 @@
 /** Checks the arguments that all adapters share. */
 
+import { warnProcess } from '../base/loggers.js'
 import { deadlineMsMax } from '../contract/call.js'
 import { invalidOption, refuseUnknown } from '../contract/call-options.js'
 
@@ -29,4 +30,9 @@ export function checkWhole(call: string, option: string, value: number | undefin
 
 function isPrefix(prefix: unknown): boolean {
   return typeof prefix === 'string' && prefix !== '' && prefix.isWellFormed() && Buffer.byteLength(prefix) <= prefixBytesMax
+}
+
+/** An adapter has no logger, and its host may swallow what it throws. */
+export function warn(call: string, words: string): void {
+  warnProcess(`${call}: ${words}`, undefined)
 }

@@ -1,14 +1,16 @@
 // The adapters with the real packages, on several peers.
 
+import { Server } from 'socket.io'
 import t from 'tap'
 import { rateLimitStore } from '../../lib/adapters/express-rate-limit.js'
 import { sessionStore } from '../../lib/adapters/express-session.js'
 import { createAdapter } from '../../lib/adapters/socket-io/index.js'
 import type { Peer } from '../../lib/index.js'
 import { patienceMs } from '../support/eventually.js'
-import { limitedApp, testRateLimit } from './adapters/rate-limit.js'
+import { limitedApp, testOtherUses, testRateLimit } from './adapters/rate-limit.js'
 import { handlerOf, sessionApps, testSessionIds, testSessions, visit } from './adapters/sessions.js'
 import { ask, socketServer, testSocketIo } from './adapters/socket-io.js'
+import { serve, warnings } from './adapters/support.js'
 import { eventually, startPeer } from './support.js'
 
 t.setTimeout(240_000)
@@ -21,7 +23,14 @@ for (const [at, [name, start]] of Object.entries(sessionApps).entries())
   await t.test(`${name} shares, renews and ends sessions`, slow, (t) => testSessions(t, members, start, `sessions-${at}/`))
 await t.test('any text is a session id, and stores do not see each other', slow, (t) => testSessionIds(t, members))
 await t.test('express-rate-limit counts across processes', slow, (t) => testRateLimit(t, members))
+await t.test('a shared store, a low limitMax and express-slow-down keep their limits', slow, (t) => testOtherUses(t, members))
 await t.test('socket.io servers act as one', slow, (t) => testSocketIo(t, members))
+
+await t.test('connection state recovery warns', slow, async (t) => {
+  const io = new Server((await serve(t)).server, { adapter: createAdapter(manager), connectionStateRecovery: {} })
+  t.teardown(() => io.close())
+  t.match(await eventually('a warning', async () => warnings[0]), /connectionStateRecovery is not supported/)
+})
 
 await t.test('wrong arguments are refused by name', async (t) => {
   const code = 'ERR_SKEIN_INVALID_OPTION'

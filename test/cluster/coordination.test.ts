@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import cron from 'node-cron'
+import oldestCron from 'oldest-node-cron'
 import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
 import { runCoordinator } from '../../lib/coordination/node-cron.js'
@@ -79,11 +80,15 @@ await t.test('skein duty ls shows holders, fences and outcomes', async (t) => {
   t.match(await skein('duty', 'runs', 'tick'), /\.000Z .* failed: disk full/)
 })
 
-await t.test('node-cron runs each time of a distributed task once', async (t) => {
+await t.test('node-cron runs each time of a distributed task once, in its oldest and newest version', async (t) => {
   const [ran, skipped]: [number[], unknown[]] = [[], []]
   for (const each of [b, worker, client]) {
     const options = { name: 'backup', distributed: true, runCoordinator: runCoordinator(each) }
-    const task = cron.schedule('* * * * * *', ({ date }) => ran.push(date.getTime()), options)
+    const task = (each === worker ? (oldestCron as unknown as typeof cron) : cron).schedule(
+      '* * * * * *',
+      ({ date }) => ran.push(date.getTime()),
+      options,
+    )
     task.on('execution:skipped', ({ reason }) => void skipped.push(reason))
     t.teardown(() => task.destroy())
   }

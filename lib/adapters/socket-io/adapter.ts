@@ -1,6 +1,5 @@
 /** The adapter of one namespace. socket.io's `ClusterAdapterWithHeartbeat` has the protocol; this class carries its messages. */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { nanoid } from 'nanoid'
 import {
   Adapter,
@@ -12,6 +11,8 @@ import {
   MessageType,
   type Room,
 } from 'socket.io-adapter'
+import { pause, settlesWithin } from '../../base/pause.js'
+import { systemClock } from '../../base/system.js'
 import { real } from '../../base/timers.js'
 import type { Channel, Listener } from './channel.js'
 import { encodeMessage } from './codec.js'
@@ -35,6 +36,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
   readonly #channel: Channel
   /** Set while the other servers are still being counted. */
   #greeting: Promise<void> | undefined
+  #isStarted = false
   #isClosed = false
 
   constructor(namespace: unknown, channel: Channel, options: ClusterAdapterOptions) {
@@ -43,7 +45,10 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     this.#channel = channel
   }
 
+  /** Idempotent: `createAdapter` calls it, because socket.io up to 4.8.1 does not. */
   override init(): void {
+    if (this.#isStarted) return
+    this.#isStarted = true
     this.#channel.join(this.nsp.name, this)
     this.#greet()
   }
@@ -55,7 +60,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     super.close()
     this.#isClosed = true
     this.#channel.leave(this.nsp.name, this)
-    await Promise.race([this.#channel.probe().catch(ignore), sleep(closingMs, undefined, { ref: false })])
+    await settlesWithin(this.#channel.probe(), systemClock, closingMs)
   }
 
   receive(message: object): void {
@@ -143,7 +148,7 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     super.init()
     const greeting = this.#channel
       .probe()
-      .then(() => sleep(greetingMs), ignore)
+      .then(() => pause(systemClock, greetingMs), ignore)
       .then(() => {
         if (this.#greeting === greeting) this.#greeting = undefined
       })

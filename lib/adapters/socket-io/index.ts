@@ -8,7 +8,7 @@ import { timerMaxMs } from '../../base/clock.js'
 import { stderrLogger } from '../../base/loggers.js'
 import { invalidOption } from '../../contract/call-options.js'
 import type { Topics } from '../../contract/topics.js'
-import { checkArguments, checkWhole } from '../options.js'
+import { checkArguments, checkWhole, warn } from '../options.js'
 import { SkeinAdapter } from './adapter.js'
 import { Channel } from './channel.js'
 
@@ -45,9 +45,14 @@ export function createAdapter(
   const channels = new WeakMap<object, Channel>()
   // socket.io calls this with `new`, so it cannot be an arrow function.
   return function adapterOf(namespace) {
+    const { _opts: server } = namespace.server as { readonly _opts?: { readonly connectionStateRecovery?: unknown } }
+    if (server?.connectionStateRecovery && !channels.has(namespace.server))
+      warn('createAdapter', 'connectionStateRecovery is not supported, so a client that reconnects starts afresh; leave it off')
     const channel = channels.get(namespace.server) ?? new Channel(cluster, { prefix, deadlineMs, onError })
     channels.set(namespace.server, channel)
-    return new SkeinAdapter(namespace, channel, { heartbeatInterval: silenceMs / 3, heartbeatTimeout: silenceMs })
+    const adapter = new SkeinAdapter(namespace, channel, { heartbeatInterval: silenceMs / 3, heartbeatTimeout: silenceMs })
+    adapter.init()
+    return adapter
   }
 }
 

@@ -1,10 +1,11 @@
 import express from 'express'
 import { type Options, rateLimit } from 'express-rate-limit'
+import { slowDown } from 'express-slow-down'
 import type { Test } from 'tap'
 import { type RateLimitStoreOptions, rateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
 import type { Cluster } from '../../../lib/index.js'
 import { eventually } from '../support.js'
-import { type Members, oddTexts, serve, WriteCount } from './support.js'
+import { type Members, oddTexts, serve, WriteCount, warnings } from './support.js'
 
 /** Answers 400 to `/bad`, and 200 to any other path. */
 export async function limitedApp(t: Test, cluster: Pick<Cluster, 'kv'>, given: Partial<Options>, own?: RateLimitStoreOptions) {
@@ -74,4 +75,22 @@ export async function testRateLimit(t: Test, members: Members): Promise<void> {
   await apps[0].store.decrement('unknown')
   await apps[0].store.resetAll?.()
   t.strictSame([await apps[1].store.get?.('é'), await apps[1].store.get?.('unknown')], [undefined, undefined])
+}
+
+export async function testOtherUses(t: Test, [peer]: Members): Promise<void> {
+  const [store, common] = [rateLimitStore(peer), { windowMs: 600_000, validate: false }]
+  const app = express()
+    .use('/high', rateLimit({ ...common, limit: 4, store, keyGenerator: () => 'a' }))
+    .use('/low', rateLimit({ ...common, limit: 2, store, keyGenerator: () => 'b', windowMs: 1 }))
+    .use('/above', rateLimit({ ...common, limit: () => 5, store: rateLimitStore(peer, { limitMax: 1 }) }))
+    .use('/slow', slowDown({ ...common, delayAfter: 3, delayMs: () => 1, store: rateLimitStore(peer) }))
+    .use((request, response) => void response.sendStatus(Reflect.get(request, 'slowDown')?.delay > 0 ? 202 : 200))
+  for (const _ of ['logins', 'resets']) rateLimit({ ...common, limit: 77, store: rateLimitStore(peer) })
+  const { url } = await serve(t, app)
+  for (const [path, expected] of Object.entries({ high: 4, low: 2, above: 5, slow: 3 })) {
+    let unhindered = 0
+    for (let sent = 0; sent < 6; sent++) if ((await fetch(`${url}/${path}`, { method: 'HEAD' })).status === 200) unhindered++
+    t.equal(unhindered, expected, path)
+  }
+  t.match(warnings.splice(0).join(), /several limiters use one store.*two stores have the prefix rate-limit\/77-in-600000/)
 }

@@ -11,7 +11,7 @@ import type { SessionStoreOptions } from '../../../lib/adapters/session-options.
 import { deferred } from '../../../lib/base/deferred.js'
 import type { Cluster } from '../../../lib/index.js'
 import { eventually } from '../support.js'
-import { type Members, oddTexts, serve, WriteCount } from './support.js'
+import { isOldest, type Members, oddTexts, serve, WriteCount, warnings } from './support.js'
 
 interface AppSession {
   user?: string
@@ -120,6 +120,10 @@ export async function testSessions(t: Test, members: Members, start: StartApp, p
   for await (const { type } of watch) if (type !== 'mark' && changes.push(type) && type === 'removed') break
   t.strictSame(changes, ['set', 'removed'], 'one of the processes renews it, once')
   t.equal(await userOf(cookie), 'nobody')
+
+  const isUnguarded = isOldest && start === fastifyApp
+  t.equal(/can undo a logout/.test(warnings.splice(0).join()), isUnguarded, 'a package that cannot guard a logout is named')
+  if (isUnguarded) return
 
   for (const [path, meanwhile, user, name] of [
     ['', '/destroy', 'nobody', 'a renewal does not bring back a destroyed session'],

@@ -31,3 +31,8 @@ export class WriteCount {
     return { kv: { ...kv, ...Object.fromEntries(counted) } }
   }
 }
+
+export const isOldest = import.meta.resolve('@fastify/session').includes('/oldest-fastify-session/')
+
+export const warnings: string[] = []
+process.on('warning', ({ name, message }) => name === 'SkeinWarning' && warnings.push(message))
