@@ -11,6 +11,7 @@ import { allNamespaces, namespaceForm, namespaceWords } from '../model/namespace
 import { chosenContext } from './contexts.js'
 import { FailureInJson } from './failure.js'
 import { type Format, Output } from './output.js'
+import { privateAddressHint } from './private-addresses.js'
 import type { CliWorld } from './world.js'
 
 /** The flags of every command that contacts a cluster. */
@@ -129,6 +130,9 @@ export class Session implements AsyncDisposable {
     try {
       return await this.world.connect(url, { ...o, ...renewal, signal: connecting.signal })
     } catch (error) {
+      const hint = dir === undefined ? privateAddressHint(url) : undefined
+      const isUnanswered = isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') || isSkeinError(this.signal.reason, 'ERR_SKEIN_TIMEOUT')
+      if (hint !== undefined && isUnanswered && this.output.options.format === 'table') this.output.say(hint)
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
       // A killed peer leaves its control file behind.
       const words = `${error.message}; the peer of ${dir} does not run any more, it seems: start it again with \`skein up --dir ${dir}\``

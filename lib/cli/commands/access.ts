@@ -6,6 +6,7 @@ import { namespaceOf } from '../../model/namespace.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import type { Column } from '../print.js'
+import { privateAddressHint } from '../private-addresses.js'
 import type { Session } from '../session.js'
 import { removeEach } from './remove-each.js'
 
@@ -47,6 +48,8 @@ async function create(
   const until = made.expiresAt === undefined ? 'until it is revoked' : `until ${minuteOf(made.expiresAt)}`
   session.output.say(`access key ${name} may ${rights[made.role]} in ${where}, ${until}. It is shown only now`)
   if (made.warning !== undefined) session.output.say({ sign: '○', tone: 'waiting', text: made.warning })
+  const hint = privateAddressHint(made.key)
+  if (hint !== undefined) session.output.say(hint)
   session.output.value(made, made.key, made.key)
   return exitCodes.done
 }
