@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 import { formatHostPort, parseHostPort } from '../../base/host-port.js'
-import { addressToAdvertise, type InterfaceAddress, parseAddress } from '../../overlay/transport/index.js'
+import { addressToAdvertise, type InterfaceAddress, isAnywhere, parseAddress } from '../../overlay/transport/index.js'
 
 /** The address of a peer that listens on a wildcard, as far as the host's interfaces determine it. */
 export type Finding =
@@ -55,6 +55,32 @@ export function namedAddress(named: readonly string[], interfaces: readonly Inte
   const outside = named.filter((each) => hostsOf([each]).length > 0)
   const own = outside.filter((each) => interfaces.some(({ address }) => address === parseAddress(each).host))
   return own.length === 1 && outside.length > 1 ? own[0] : undefined
+}
+
+/** `[::]` in place of a `listen` of 0.0.0.0, if others can reach this host only by IPv6. That socket takes both families. */
+export function widenedListen(
+  { listen, advertise, last }: Readonly<Record<'listen' | 'advertise' | 'last', string | undefined>>,
+  hostAddresses: () => readonly InterfaceAddress[],
+): string | undefined {
+  if (!listen?.startsWith('0.0.0.0:')) return undefined
+  const interfaces = hostAddresses()
+  const outside = interfaces.filter((each) => !each.internal && !each.isEngineBridge && !unanswered.test(each.address))
+  const known = advertise ?? last ?? ''
+  // After a boot, the IPv4 address that the others know may arrive later than an IPv6 address.
+  const isKnownByIPv4 = hostsOf([known]).some((host) => isIP(host) === 4) && !isOnBridge(known, interfaces)
+  const hasIPv4 = isKnownByIPv4 || outside.some(({ family }) => family === 'IPv4')
+  const hasIPv6 = outside.some(({ family }) => family === 'IPv6')
+  const isNeeded = hasIPv6 ? !hasIPv4 || advertise?.startsWith('[') : !hasIPv4 && known.startsWith('[')
+  return isNeeded ? listen.replace('0.0.0.0', '[::]') : undefined
+}
+
+export function isOnBridge(hostPort: string, interfaces: readonly InterfaceAddress[]): boolean {
+  return interfaces.some(({ address, isEngineBridge }) => isEngineBridge && address === parseHostPort(hostPort)?.host)
+}
+
+/** Where programs on this host reach a peer. A router need not forward the advertised address from inside. */
+export function localAddress(bound: string): string {
+  return isAnywhere(bound) ? `127.0.0.1:${parseAddress(bound).port}` : bound
 }
 
 /** The interfaces that accept connections for `bound`. A socket bound to 0.0.0.0 receives no IPv6. */

@@ -19,6 +19,7 @@ import {
   provePossession,
   readCertificate,
 } from '../../security/index.js'
+import { localAddress } from '../address/choose-address.js'
 import type { StateDir, StoredIdentity } from '../directory/state-dir.js'
 import { CertificateKeeper } from './certificate-renewal.js'
 import { ControlFile } from './control-file.js'
@@ -230,10 +231,12 @@ export class KeyWork {
 
   /** A manager issues the control certificate itself, even without a quorum. A worker requests one with its apps' permissions. */
   async #issueControl(): Promise<KeyString> {
-    const { random } = this.#world
+    const { random, pool, managers } = this.#world
     const { address } = this.#world.self()
-    // A peer that only dials out cannot be reached, so its control file points to the managers.
-    const addresses = address === '' ? this.#world.managers().map((each) => each.address) : [address]
+    // A peer that only dials out cannot be reached, so its control file points to the managers. The advertised address serves a
+    // reader in another network namespace.
+    const addresses =
+      address === '' ? managers().map((each) => each.address) : [...new Set([localAddress(pool.address), address])]
     const keys = await makeKeyPair()
     const manager = this.#world.manager()
     // A new manager cannot issue certificates until it has the cluster record.

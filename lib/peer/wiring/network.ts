@@ -10,7 +10,7 @@ import { Ingress } from '../../ingress/index.js'
 import type { Gate } from '../../manager/control/gate.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Identity } from '../../security/index.js'
-import { namedAddress } from '../address/choose-address.js'
+import { isOnBridge, namedAddress, widenedListen } from '../address/choose-address.js'
 import { followAddress } from '../address/follow-address.js'
 import { advertisedAddress, listenAgain, openPool } from '../address/listen.js'
 import { hostAddresses, hostSourceTo } from '../host/system-world.js'
@@ -51,7 +51,14 @@ export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
   if (peer.stored?.role === 'manager') repeatEarlyCalls(peer.handlers, peer.rolesBegun.signal)
   const last = (await founderAddress(peer)) ?? peer.stored?.address
   throwIfStopping(peer.stopping.signal)
-  peer.pool = await listenAgain((listen) => listenOn(peer, listen), { ...peer.options, last })
+  const widened = widenedListen({ ...peer.options, last }, hostAddresses)
+  if (widened !== undefined)
+    peer.options.logger.info({ listen: widened }, 'others reach this host by IPv6, so it listens there too')
+  peer.pool = await listenAgain((listen) => listenOn(peer, listen), {
+    ...peer.options,
+    last,
+    ...(widened && { listen: widened }),
+  })
 }
 
 /** Lets identical founders on several hosts start with only a join string. Later starts keep the stored address. */
@@ -95,6 +102,8 @@ export async function chooseAddress(peer: PeerState): Promise<void> {
   ]
   const surroundings = { interfaces: hostAddresses(), sourceTo: hostSourceTo, others }
   const address = await advertisedAddress(peer.thePool(), peer.options.advertise, surroundings)
+  if (peer.options.advertise === undefined && isOnBridge(address, surroundings.interfaces))
+    peer.options.logger.warn({ address }, "other hosts cannot dial the address of an engine's bridge; set --advertise")
   peer.identity.now = { ...peer.known(), address }
 }
 

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { localAddress, widenedListen } from '../../../lib/peer/address/choose-address.js'
 import { advertisedAddress } from '../../../lib/peer/address/listen.js'
 
 const interfaces = [
@@ -25,4 +26,21 @@ t.test('a peer on a wildcard advertises the address that routes to the others, e
   t.equal(await at('10.0.0.5:7946', ['[fd00::9]:7946']), '10.0.0.5:7946', 'bound to one address')
   t.equal(await at('0.0.0.0:7946', ['10.0.0.9:7946'], undefined, 'here:0'), 'here:7946', 'as the operator says')
   t.equal(await at('', []), '')
+})
+
+t.test('0.0.0.0 takes IPv6 too where others have no other way to the host', async (t) => {
+  const six = { address: 'fd77::1', family: 'IPv6', internal: false }
+  const four = { address: '10.0.0.1', family: 'IPv4', internal: false }
+  const engine = { ...four, address: '172.17.0.1', isEngineBridge: true }
+  const at = (own: readonly (typeof six)[], more = {}) =>
+    widenedListen({ listen: '0.0.0.0:7470', advertise: undefined, last: undefined, ...more }, () => own)
+  t.equal(at([engine, six]), '[::]:7470')
+  t.equal(at([engine, six], { last: '172.17.0.1:7470' }), '[::]:7470')
+  t.equal(at([four, six], { advertise: '[fd77::1]:7470' }), '[::]:7470')
+  t.equal(at([], { last: '[fd77::1]:7470' }), '[::]:7470', 'before the network is up')
+  t.equal(at([six], { last: '10.0.0.1:7470' }), undefined, 'before DHCP has answered')
+  t.equal(at([four, six]), undefined)
+  t.equal(at([{ ...six, address: 'fe80::1' }]), undefined)
+  t.equal(at([six], { listen: '127.0.0.1:7470' }), undefined)
+  t.same(['[::]:1', '0.0.0.0:1', '10.0.0.1:1'].map(localAddress), ['127.0.0.1:1', '127.0.0.1:1', '10.0.0.1:1'])
 })
