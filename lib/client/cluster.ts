@@ -30,7 +30,6 @@ import { servicesOver } from './services.js'
 import { tasksOver } from './tasks.js'
 import { topicsOver } from './topics/topics.js'
 import { usageOver } from './usage.js'
-import { addressesOf } from './why.js'
 import type { PlainCalls } from './workflow.js'
 import { withWorkflows } from './workflows.js'
 
@@ -68,6 +67,7 @@ export function clusterOver(
     ...imagesOver(calls),
     ...problemsOver(calls),
     blobs: blobsOver(calls),
+    checkDials: (o) => call('nodes.dials', {}, o),
     checkBlobs: (o) => call('blobs.check', {}, o),
     kv: kvOver(caller, clock, warnings, processLease, logger),
     ...topicsOver(caller, clock),
@@ -90,11 +90,12 @@ export function clusterOver(
       return follow(caller, clock, goals, o)
     },
     async why(url, o) {
-      const { host } = targetOf(url)
-      return await call('routes.why', { url, addresses: await addressesOf(o?.address ?? host) }, o, {
-        own: ['address'],
-        name: 'why',
-      })
+      const { host, port } = targetOf(url)
+      const endMs = clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY) * 0.9
+      const { addressesOf, tryConnection, withConnection } = await import('./why.js')
+      const addresses = await addressesOf(o?.address ?? host)
+      const answer = await call('routes.why', { url, addresses }, o, { own: ['address'], name: 'why' })
+      return await withConnection(answer, addresses, port, (to) => tryConnection(to, port, endMs - clock.now(), o?.signal))
     },
     clusterStatus: (o) => call('status', {}, o, { name: 'clusterStatus' }),
     invite: (role, o) => call('invite', { role }, o),

@@ -1,4 +1,5 @@
 /** What the steps of one long call share: the plain calls, one signal, one deadline, and the listener for progress. */
+
 import { abortable } from '../base/abort.js'
 import { type Clock, timerMaxMs } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
@@ -12,6 +13,7 @@ import type { Coordination } from '../contract/leases.js'
 import type { Services } from '../contract/services.js'
 import type { VolumeTransfers } from '../contract/transfers.js'
 import type { LongCall, Remark, WaitEvent } from '../contract/waiting.js'
+import type { DialReport } from '../model/dials.js'
 import type { ReleaseCalls } from './releases.js'
 
 /** The calls of `Cluster` that workflows are made of. A workflow has no other way to the managers. */
@@ -19,6 +21,7 @@ export interface PlainCalls
   extends Omit<Cluster, keyof Coordination | 'services' | 'stacks' | 'waitFor' | 'doctor' | 'level' | 'namespace'> {
   readonly services: Omit<Services, 'wait' | 'run' | 'addresses'>
   readonly releases: ReleaseCalls
+  checkDials(o: Call): Promise<DialReport>
   checkBlobs(o: Call): Promise<BlobReport>
   /** The same reads over every namespace that the caller reaches. */
   readonly everywhere: Pick<PlainCalls, 'services' | 'tasks'> & Pick<VolumeTransfers, 'transfers'> & Pick<Cluster, 'problems'>

@@ -32,7 +32,7 @@ export function withWorkflows(
   const world = { cluster, clock, logger }
   const serviceOf = async (service: string | Service, o: Call | undefined): Promise<Service> =>
     typeof service === 'object' && service !== null ? service : await cluster.services.get(service, withoutRequestId(o))
-  const { releases, everywhere: _everywhere, checkBlobs: _checkBlobs, ...plain } = cluster
+  const { releases, everywhere: _everywhere, checkBlobs: _checkBlobs, checkDials: _checkDials, ...plain } = cluster
   return {
     ...plain,
     services: {

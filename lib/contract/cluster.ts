@@ -48,7 +48,7 @@ export interface Cluster extends Topics, Coordination {
   readonly jobs: Jobs
   /** Inspects and manages job queues. Apps add and run jobs through `skein/queue`. */
   readonly queues: Queues
-  /** Checks each step from a URL to a task. `address` replaces the look-up of the URL's host. */
+  /** Checks each step from a URL to a task, and connects to its port from this machine. `address` replaces the look-up of the URL's host. */
   why(url: string, o?: Call & { readonly address?: string | undefined }): Promise<UrlWhy>
   /** The certificates of HTTP routes. */
   readonly certificates: Certificates

@@ -16,13 +16,15 @@ export interface Diagnosis {
   readonly findings: readonly Finding[]
 }
 
-export type Check = 'quorum' | 'nodes' | 'releases' | 'certificates' | 'clocks' | 'log' | 'datagrams' | 'disks'
+export type Check = 'quorum' | 'nodes' | 'addresses' | 'releases' | 'certificates' | 'clocks' | 'log' | 'datagrams' | 'disks'
 
 export interface Finding {
   /** The check that found it. */
   readonly check: Check | HostProblem['check'] | 'services' | 'copies'
   /** `watch`: the peer may be stopped, but the finding needs attention. `stop`: do not stop the peer yet. */
   readonly state: 'fine' | 'watch' | 'stop'
+  /** Set if the check found nothing bad, but could not be made in full. Its state is then never `fine`. */
+  readonly unknown?: boolean
   /** What was found, for a person to read. */
   readonly text: string
   /** What to do; absent where all is fine. */

@@ -3,6 +3,7 @@
 import * as v from 'valibot'
 import type { HostProblem } from '../drivers/engine-store.js'
 import type { ClosedPort } from '../model/closed-port.js'
+import type { DialReport } from '../model/dials.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
 import type { DrainedService } from '../model/service-plan.js'
 import type { Call, WaitingCall } from './call.js'
@@ -110,7 +111,7 @@ export interface Nodes {
   /**
    * Promotes a worker to manager. The node keeps its process, tasks and name, and votes once it has caught up. `becoming` is set
    * until the role has changed. On a manager, the call only cancels a pending demotion.
-   * @throws ERR_SKEIN_PRECONDITION if the node is down or has no listen address
+   * @throws ERR_SKEIN_PRECONDITION if the node is down or cannot be dialled
    */
   promote(ref: string, o?: Call): Promise<Node>
   /**
@@ -211,6 +212,15 @@ export const nodeVerbs = {
     access: 'operators',
     keyRole: 'clusterAdmin',
     level: 1,
+  }),
+  'nodes.dials': verb({
+    params: nothing,
+    result: returns<DialReport>(),
+    effect: 'read',
+    stale: 'always',
+    access: 'everybody',
+    keyRole: 'clusterAdmin',
+    level: 6,
   }),
   'hosts.check': verb({
     params: v.strictObject({ ref: v.exactOptional(shortText) }),

@@ -16,9 +16,20 @@ export interface Hold {
 
 export interface PathStep {
   /** What was checked. */
-  readonly step: 'name' | 'listening node' | 'route' | 'certificate' | 'option' | 'healthy task' | 'port'
+  readonly step:
+    | 'name'
+    | 'listening node'
+    | 'connection'
+    | 'route'
+    | 'certificate'
+    | 'option'
+    | 'healthy task'
+    | 'port'
+    | 'tunnel'
   /** `broken`: requests end here. */
   readonly state: 'ok' | 'warning' | 'broken'
+  /** Set if the step could not be checked. Its state is then never `ok`. */
+  readonly unknown?: boolean
   /** What was found, for a person to read. */
   readonly text: string
 }

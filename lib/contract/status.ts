@@ -26,7 +26,15 @@ export interface Status {
   /** The last entry of the log that has been applied. */
   readonly appliedIndex: number
   /** How many managers vote, how many of them answer, and how many more may fail before writes stop. */
-  readonly quorum: { readonly voters: number; readonly reachable: number; readonly mayLose: number }
+  readonly quorum: {
+    readonly voters: number
+    readonly reachable: number
+    readonly mayLose: number
+    /** Names the managers that cannot dial each other, which lowers `mayLose`. */
+    readonly why?: string
+    /** Set while `mayLose` counts on dials between managers that have not been tried. */
+    readonly unknown?: boolean
+  }
   /** True while the peer knows no leader. The other fields may then be out of date. */
   readonly stale: boolean
   /**

@@ -20,8 +20,13 @@ export interface OtherNodes {
   readonly peers: readonly HostPort[]
 }
 
+/** Set on a node whose address does not answer. The nodes in `except` cannot be dialled either. */
+export interface Undiallable {
+  readonly except: ReadonlySet<string>
+}
+
 export function otherNodesOf(
-  self: { readonly id: string; readonly address: string },
+  self: { readonly id: string; readonly address: string; readonly undiallable?: Undiallable | undefined },
   members: readonly Member[],
   publishAddress?: string,
 ): OtherNodes {
@@ -29,10 +34,11 @@ export function otherNodesOf(
   const addresses = new Map(
     others.flatMap(({ id, state, address }) => (state === 'alive' && address !== '' ? [[id, address]] : [])),
   )
+  const except = self.undiallable?.except
   return {
     publishAddress: publishAddress ?? ownLoopback(self.address, others),
     silentNodes: new Set(others.filter(({ state }) => state !== 'alive').map(({ id }) => id)),
-    mustDial: self.address === '' ? addresses : new Map(),
+    mustDial: self.address === '' ? addresses : new Map(except && [...addresses].filter(([id]) => !except.has(id))),
     addresses,
     peers: [self, ...others].flatMap(({ address }) => parseHostPort(address) ?? []),
   }

@@ -19,6 +19,7 @@ import type { Store } from '../store/index.js'
 import { BlobKeeper } from './blobs/blob-keeper.js'
 import { ControlServer } from './control/control-server.js'
 import type { ControlWorld } from './control/world.js'
+import { Survey } from './dials/survey.js'
 import { Engines } from './engines/engines.js'
 import { AcmeKeeper } from './http/acme-keeper.js'
 import { CertificateWatch } from './http/certificate-watch.js'
@@ -83,6 +84,7 @@ export class Manager {
   readonly machines: MachineHub
   readonly keyLinks: KeyLinks
   readonly usage: UsageWatch
+  readonly survey: Survey
   readonly restarts = new Restarts()
   readonly #o: ManagerOptions
   readonly #leadership: Leadership
@@ -132,6 +134,13 @@ export class Manager {
     this.#engines = new Engines(() => store.view(), clock, options.sendToEngine)
     this.#proxies = new Proxies(() => store.view(), clock, options.askProxy)
     this.usage = new UsageWatch({ ...options, view: () => store.view() })
+    this.survey = new Survey({
+      ...options,
+      store,
+      leaderNode: () => this.leaderNode(),
+      voters: () => this.voters(),
+      answering: () => this.voters([...this.#reachable()]),
+    })
     this.machines = new MachineHub({
       ...options,
       store,
@@ -209,6 +218,7 @@ export class Manager {
       })
     }
     this.usage.start()
+    this.survey.start()
     this.raft.start()
     this.#lookout.start()
     this.#firstElection.look()
@@ -228,6 +238,7 @@ export class Manager {
     this.#firstElection.stop()
     this.machines.stop()
     this.usage.stop()
+    this.survey.stop()
     this.control.audit.stop()
     await this.#lookout.stop()
     await this.#endLeadership()
@@ -303,8 +314,8 @@ export class Manager {
   }
 
   /** The node ids of the voters, with '' for a voter whose node is not known here. */
-  voters(): readonly string[] {
-    return this.raft.status().conf.voters.map((id) => (id === this.#o.raftId ? this.#o.node : (this.links.nodeOf(id) ?? '')))
+  voters(raftIds = this.raft.status().conf.voters): readonly string[] {
+    return raftIds.map((id) => (id === this.#o.raftId ? this.#o.node : (this.links.nodeOf(id) ?? '')))
   }
 
   /** The dispatcher while this manager leads. @throws {SkeinError} ERR_SKEIN_NOT_LEADER with the leader's address */
@@ -384,9 +395,7 @@ export class Manager {
   }
 
   status(): Status {
-    const { term, leader, commitIndex, appliedIndex, conf, role } = this.raft.status()
-    const voters = conf.voters.length
-    const reachable = this.#reachable().size
+    const { term, leader, commitIndex, appliedIndex, role } = this.raft.status()
     const node = this.store.view().node(this.#o.node)
     const leaderNode = this.leaderNode()
     return {
@@ -400,7 +409,7 @@ export class Manager {
       leaderName: leaderNode === undefined ? undefined : (this.store.view().node(leaderNode)?.name ?? leaderNode),
       commitIndex,
       appliedIndex,
-      quorum: { voters, reachable, mayLose: Math.max(0, reachable - (Math.floor(voters / 2) + 1)) },
+      quorum: this.survey.quorum(),
       stale: leader === 0 || this.#isStopped,
       level: levelOf(this.store.view().cluster),
     }
@@ -485,7 +494,7 @@ export class Manager {
       rows: this.#o.rows,
       watchEndpoints: this.#o.watchEndpoints,
       openSecret: secretOpener(this.store, this.#o),
-      dial: this.#o.dial,
+      dial: (address) => (this.survey.isClosed(address) ? Promise.resolve('silent') : this.#o.dial(address)),
       confirm: () => this.#confirm(term),
     })
     const canaries = new CanaryWatch({ store: this.store, clock, proxies: this.#proxies })
@@ -649,6 +658,7 @@ export class Manager {
       engines: this.#engines,
       proxies: this.#proxies,
       usage: this.usage,
+      survey: this.survey,
       bulk: o.bulk,
       askShelf: o.askShelf,
       blobKeeper: () => {

@@ -5,6 +5,7 @@ import type { Params } from '../contract/control.js'
 import type { NodeLine } from '../contract/logs.js'
 import type { Endpoints } from '../contract/networks.js'
 import type { NodeLoad } from '../contract/nodes.js'
+import type { AskDial } from '../contract/peers/dials.js'
 import type { AskProxy } from '../contract/peers/proxy.js'
 import type { ManagerAddress } from '../contract/peers/session.js'
 import type { Rows, TaskRow } from '../contract/peers/worker-rows.js'
@@ -81,6 +82,7 @@ export interface ManagerOptions extends Pick<ControlWorld, 'askShelf' | 'bulk' |
   /** Reads the logs of a task on another node. */
   readonly sendToEngine: SendToEngine
   readonly remoteLogs: ControlWorld['agentLogs']
+  readonly askDial: AskDial
   readonly askProxy: AskProxy
   readonly acme: AcmeOptions | undefined
   readonly askTask?: ControlWorld['askTask']

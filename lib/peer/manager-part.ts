@@ -5,6 +5,7 @@ import { SkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
 import type { LogRequest, NodeLine } from '../contract/logs.js'
 import type { Bulk } from '../contract/peers/bulk.js'
+import type { AskDial } from '../contract/peers/dials.js'
 import type { TrustUpdate } from '../contract/peers/join.js'
 import type { AskShelf } from '../contract/peers/shelf.js'
 import type { AskTask } from '../contract/peers/task-access.js'
@@ -52,6 +53,7 @@ export interface ManagerPartWorld {
   leaderChanged(leader: string | undefined, term: number): void
   /** Called if the leader knows this node although this manager sees no leader. */
   unheard(): void
+  readonly askDial: AskDial
   readonly askTask: AskTask
   readonly bulk: Bulk
   readonly askShelf: AskShelf
@@ -115,6 +117,7 @@ export class ManagerPart {
       endpoints: (service) => gossip.endpoints.listAmong({ service, seesAll: true }),
       watchEndpoints: (filter) => gossip.endpoints.watchAmong({ seesAll: true, withPorts: true }, filter?.signal),
       localLogs,
+      askDial: world.askDial,
       askTask: world.askTask,
       bulk: world.bulk,
       askShelf: world.askShelf,

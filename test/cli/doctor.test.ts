@@ -1,5 +1,6 @@
 import t from 'tap'
-import { type Facts, findSafety } from '../../lib/client/doctor/safety.js'
+import type { Facts } from '../../lib/client/doctor/findings.js'
+import { findSafety } from '../../lib/client/doctor/safety.js'
 import type { Check, Finding } from '../../lib/contract/doctor.js'
 import type { Node, NodeLoad } from '../../lib/contract/nodes.js'
 import { limits } from '../../lib/model/host-measures.js'
@@ -37,10 +38,24 @@ function factsWith(nodes: readonly Node[], more: Partial<Facts> = {}, reachable 
     nodes,
     isStale: false,
     authority,
+    dials: dialsAmong(nodes),
     next: undefined,
     nowMs: epochMs,
     ...more,
   }
+}
+
+/** Every node dials every other, and fails where `closed` has "FROM TO". */
+function dialsAmong(nodes: readonly Node[], ...closed: readonly string[]) {
+  const dials = nodes.flatMap((from) =>
+    nodes.map(({ id, name, address }) => ({
+      from: from.id,
+      to: id,
+      address,
+      ...(closed.includes(`${from.name} ${name}`) && { fault: 'no answer' }),
+    })),
+  )
+  return { dials, untried: [], answering: nodes.filter(({ raft, state }) => raft && state === 'ready').map(({ id }) => id) }
 }
 
 const all = [m1, m2, m3, w1]
@@ -177,6 +192,7 @@ function worldOf(nodes: readonly Node[], reachable = 3): FakeWorld {
   const world = fakeWorld()
   world.state.nodes = [...nodes]
   world.state.status = factsWith(nodes, {}, reachable).status
+  world.state.dials = dialsAmong(nodes)
   return world
 }
 
@@ -187,11 +203,12 @@ t.test('doctor prints a line for each check, and exits 0 when a manager may stop
     world.out(),
     `✔ quorum        3 of 3 managers answer, and 2 are needed
 ✔ nodes         4 of 4 are ready
+✔ addresses     the managers and the other nodes can dial each other
 ✔ releases      all run 0.2.0, level 2
 ✔ certificates  the first ends in 60 days
 ✔ clocks        within 20 ms of the leader's
 ✔ log           written and synced within 3 ms
-○ datagrams     blocked at w1: open UDP port 7946 there, as TCP is
+○ datagrams     blocked at w1: open UDP port 7946 there
 ✔ disks         at least 50 GiB free
 `,
   )
@@ -229,4 +246,41 @@ t.test('doctor exits 1 when no manager may stop, and 0 for the one that is away 
   t.equal(await run(worldOf(nodes, 2), 'doctor m3'), 0)
   t.equal(await run(worldOf(nodes, 2), 'doctor m2 -q'), 1)
   t.equal(await run(worldOf(nodes, 2), 'doctor nobody'), 1)
+})
+
+t.test('doctor judges by who can dial whom, and gives no tick to what it has not checked', async (t) => {
+  const apart = dialsAmong(all, 'm2 m3', 'm3 m2')
+  const tied = dialsAmong(all, 'w1 m2', 'w1 m3')
+  const older = { why: 'older', remedy: 'upgrade', isLasting: true }
+  const silent = [m1, m2, m3, { ...w1, load: undefined }]
+  const behindNat = [m1, m2, m3, withLoad(w1, { datagrams: false })]
+  const rows: readonly (readonly [Partial<Facts>, Check, string, RegExp])[] = [
+    [{ dials: apart }, 'quorum', 'stop', /m2 and m3 cannot dial each other: open port 7946/],
+    [{ dials: apart, next: m1.id }, 'quorum', 'stop', /m2 and m3/],
+    [{ dials: apart, next: m2.id }, 'quorum', 'fine', /3 of 3/],
+    [{ dials: apart, next: w1.id }, 'quorum', 'fine', /3 of 3/],
+    [{ dials: dialsAmong(all, 'm1 m3', 'm2 m3') }, 'quorum', 'fine', /3 of 3/],
+    [{ dials: { ...apart, dials: [] } }, 'quorum', 'stop unknown', /not checked .*: ask again/],
+    [{ dials: older }, 'quorum', 'watch unknown', /not checked/],
+    [{ dials: { ...older, isLasting: false } }, 'quorum', 'stop unknown', /not checked/],
+    [{ dials: tied, next: m1.id }, 'addresses', 'stop', /^w1 can dial no manager but m1/],
+    [{ dials: tied, next: m2.id }, 'addresses', 'watch', /^m2 cannot be dialled at \S+ \(by w1\)/],
+    [{ dials: { ...dialsAmong(all), untried: [w1.id] } }, 'addresses', 'watch unknown', /w1/],
+    [{ dials: dialsAmong(all, 'm1 w1'), nodes: behindNat }, 'datagrams', 'watch', /TCP is closed too/],
+    [{ nodes: silent }, 'disks', 'watch unknown', /not known of w1/],
+    [{ nodes: silent }, 'log', 'fine', /3 ms/],
+    [{ isStale: true }, 'nodes', 'watch unknown', /without a leader/],
+  ]
+  for (const [more, check, state, words] of rows) {
+    const found = findSafety(factsWith(all, more)).find((finding) => finding.check === check) as Finding
+    t.equal(`${found.state}${found.unknown ? ' unknown' : ''}`, state, found.text)
+    t.match(`${found.text}: ${found.remedy}`, words)
+  }
+})
+
+t.test('a manager of an older release leaves the addresses unknown, and an upgrade may begin', async (t) => {
+  const world = worldOf(all)
+  delete world.state.dials
+  t.equal(await run(world, 'doctor m1'), 0)
+  t.same(world.out().match(/^\? \w+/gm), ['? quorum', '? addresses'])
 })

@@ -19,6 +19,7 @@ import type { Service } from '../../lib/contract/service-state.js'
 import type { Status } from '../../lib/contract/status.js'
 import type { Task, Why } from '../../lib/contract/tasks.js'
 import type { Progress } from '../../lib/contract/watch.js'
+import type { DialReport } from '../../lib/model/dials.js'
 import { OptionWarnings } from '../../lib/model/option-warnings.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
 
@@ -38,6 +39,7 @@ export interface FakeState {
   /** Replaces `logs` when set. */
   logLines: (() => AsyncIterable<LogLine>) | undefined
   status: Status
+  dials?: DialReport
   problems: Problem[]
   why: Omit<Why, 'task'>
   stale: boolean
@@ -206,6 +208,7 @@ function plainCalls(state: FakeState): PlainCalls {
   return {
     blobs: { put: needsPeers, missing: needsPeers },
     checkBlobs: tooOld,
+    checkDials: async () => state.dials ?? tooOld(),
     why: needsPeers,
     get everywhere() {
       return { services: this.services, tasks: this.tasks, transfers: tooOld, problems: tooOld }

@@ -168,7 +168,15 @@ t.test('a certificate that ends soon or cannot be had has an event, a gauge and 
   t.match(metrics, /^skein_route_certificate_end_seconds\{host="safe.test"\} \d{10}$/m)
   t.match(metrics, /^skein_route_certificate_ok\{host="lost.test"\} 0$/m)
   const [authority, { items: nodes }] = [await b.ca.show(), await a.nodes.list()]
-  const findings = findSafety({ status: a.status(), nodes, isStale: false, authority, next: undefined, nowMs: Date.now() })
+  const findings = findSafety({
+    status: a.status(),
+    nodes,
+    isStale: false,
+    authority,
+    dials: { answering: [], dials: [], untried: [] },
+    next: undefined,
+    nowMs: Date.now(),
+  })
   t.match(
     findings.find(({ check }) => check === 'certificates'),
     { state: 'watch', text: /lost.test: no authority.*safe.test expires/ },

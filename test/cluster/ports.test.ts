@@ -299,6 +299,24 @@ t.test('traffic between nodes is encrypted unless both trust the network', async
   t.ok(Buffer.concat(seen).includes('hello'))
 })
 
+t.test('a worker whose address does not answer opens the tunnels, and `why` names two that cannot meet', async (t) => {
+  const published = await freePort()
+  const manager = await createPeer({ listen: `${hostA}:0`, logger: silentLogger })
+  t.teardown(() => manager.stop())
+  const join = await manager.invite('worker')
+  const hide = async (name: string, host: string) =>
+    addWorker(name, { join, listen: `${host}:0`, advertise: `${host}:${await freePort()}` })
+  const [owner] = [await hide('hidden', hostB), await hide('aside', hostC)]
+  await deploy(manager, { name: 'behind', placement: on(owner), ports: [{ published }] })
+  await answers(hostA, published)
+  const why = (host: string) => manager.why(`tcp://${host}:${published}`)
+  await eventually('every step is good', async () => (await why(hostA)).steps.every(({ state }) => state === 'ok'))
+  const broken = await eventually('the tunnel is named', async () =>
+    (await why(hostC)).steps.find(({ step, state }) => step === 'tunnel' && state === 'broken'),
+  )
+  t.match(broken.text, /^no connection passes from aside to hidden/)
+})
+
 t.test('workers go on with their last routes while the managers are away', async (t) => {
   const published = await freePort()
   const manager = await createPeer({ listen: `${hostA}:0`, logger: silentLogger })

@@ -79,6 +79,7 @@ t.test('a non-manager is only sent calls that its own key would permit', async (
       'ingress.ticket',
       'bulk.read',
       'bulk.write',
+      'agent.dial',
       'agent.engine',
       'agent.logs',
       'agent.proxy',

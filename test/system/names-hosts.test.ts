@@ -44,8 +44,8 @@ const fetchDb = () => runIn(engine, 'a_tuned', 'wget -qO- http://db/group')
 
 t.test('a fit host passes the check, which needs no registry and leaves nothing', async (t) => {
   const before = await engine.docker.listImages()
-  t.match(await skein('doctor --host'), { code: 0, text: /^✔ rights .*\n✔ firewall .*\n✔ names .* on one\n$/ })
-  t.match(await cliOf(lab.dir())('doctor --host'), { code: 0, text: /✔ names .* on localhost\n.*no peer runs here/ })
+  t.match(await skein('doctor --host'), { code: 0, text: /^✔ rights .*\n✔ firewall .*\n✔ names .* on one\n\? ports .*\n$/ })
+  t.match(await cliOf(lab.dir())('doctor --host'), { code: 0, text: /✔ names .* on localhost\n.*\n.*no peer runs here/ })
   t.same(await engine.leftovers(), [])
   t.equal((await engine.docker.listImages()).length, before.length)
 })

@@ -67,12 +67,14 @@ async function serviceLines(session: Session): Promise<readonly string[]> {
 function statusText(status: Status): readonly string[] {
   const { quorum } = status
   const has = quorum.reachable * 2 > quorum.voters
+  const sign = has ? (quorum.why ? '○' : quorum.unknown ? '?' : '✔') : '✖'
+  const note = quorum.why ? `: ${quorum.why}` : quorum.unknown ? ' if they can dial each other' : ''
   const leader = status.leader === undefined ? '✖ none known' : `★ ${status.leaderName ?? status.leader} (${status.leader})`
   const rows = [
     ['cluster', status.cluster],
     ['asked', `${status.name} (${status.node}), ${status.role}${status.leading ? ', leads' : ''}`],
     ['leader', `${leader}, term ${status.term}`],
-    ['quorum', `${has ? '✔' : '✖'} ${quorum.reachable} of ${quorum.voters} managers reachable, may lose ${quorum.mayLose}`],
+    ['quorum', `${sign} ${quorum.reachable} of ${quorum.voters} managers reachable, may lose ${quorum.mayLose}${note}`],
     ['level', `${status.level ?? 1}`],
     ['log', `committed ${status.commitIndex}, applied ${status.appliedIndex}`],
   ] as const

@@ -37,7 +37,9 @@ async function examineHosts(session: Session, ref: string | undefined): Promise<
   })
   const { findings } = await (cluster?.doctor({ ...call, node: ref, only: 'hosts' }) ?? checkThisHost(session))
   const fit = findings.every(({ state }) => state === 'fine')
-  output.value({ fit, findings }, findings.length > 0 ? linesOf(findings) : 'no ready node has an engine', fit ? 'fit' : 'unfit')
+  const isUnknown = findings.length === 0
+  const lines = isUnknown ? '? nothing was checked: no ready node has an engine' : [...linesOf(findings), visitors]
+  output.value({ fit, findings, ...(isUnknown && { unknown: true }) }, lines, fit ? 'fit' : 'unfit')
   return fit ? exitCodes.done : exitCodes.failed
 }
 
@@ -50,8 +52,19 @@ async function checkThisHost({ world, output, call, signal }: Session): Promise<
 }
 
 function linesOf(findings: readonly Finding[]) {
-  return findings.map((finding) => ({ sign: signs[finding.state], tone: tones[finding.state], text: lineOf(finding) }))
+  return findings.map((finding) => ({
+    sign: finding.unknown && finding.state === 'watch' ? '?' : signs[finding.state],
+    tone: tones[finding.state],
+    text: lineOf(finding),
+  }))
 }
+
+/** No host can test its firewall from outside, so this line is no finding and leaves the exit code alone. */
+const visitors = {
+  sign: '?',
+  tone: 'waiting',
+  text: "ports         not checked from outside; unlike Docker's, they obey ufw: run skein why URL on another machine",
+} as const
 
 const signs = { fine: '✔', watch: '○', stop: '✖' } as const
 const tones = { fine: 'good', watch: 'waiting', stop: 'bad' } as const satisfies Record<Finding['state'], Tone>

@@ -23,9 +23,13 @@ async function why(session: Session, url: string, { address }: { readonly addres
   const answer = await (await session.cluster()).why(url, { ...session.call, ...(address !== undefined && { address }) })
   const { steps, broken } = answer
   if (answer.stale === true) session.output.sayStale()
-  const lines = steps.map(({ step, state, text }) => `${state.padEnd(9)}${step.padEnd(16)}${text}`)
+  const lines = steps.map(
+    ({ step, state, text, unknown }) => `${(unknown ? 'unknown' : state).padEnd(9)}${step.padEnd(16)}${text}`,
+  )
   const end = steps.at(-1)?.step === 'option' ? 'the route answers the request by itself' : 'the request reaches a task'
-  const verdict = broken === undefined ? end : `first broken step: ${broken.step}`
+  const unchecked = steps.flatMap(({ step, unknown }) => (unknown ? step : [])).join(', ')
+  const unbroken = unchecked === '' ? end : `no step is known to be broken; not checked: ${unchecked}`
+  const verdict = broken === undefined ? unbroken : `first broken step: ${broken.step}`
   session.output.value(answer, [...lines, verdict], broken?.step ?? 'ok')
   return broken === undefined ? exitCodes.done : exitCodes.failed
 }

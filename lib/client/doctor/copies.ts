@@ -58,7 +58,7 @@ async function checked(find: () => Promise<readonly Finding[]>): Promise<readonl
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
     // Earlier releases store no blobs, and a worker may not ask about other namespaces.
     if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD', 'ERR_SKEIN_FORBIDDEN'])) return []
-    return [warning(`not checked: ${messageOf(error)}`, 'ask again')]
+    return [{ ...warning(`not checked: ${messageOf(error)}`, 'ask again'), unknown: true }]
   }
 }
 

@@ -8,6 +8,7 @@ import { uncheckedHost } from '../../drivers/engine-store.js'
 import { engineDriverOf } from '../../model/driver-status.js'
 import { Workflow, type WorkflowWorld } from '../workflow.js'
 import { findCopies, findFailedCopies, findOverdueCopies } from './copies.js'
+import type { Facts } from './findings.js'
 import { findHosts } from './hosts.js'
 import { findSafety } from './safety.js'
 import { findServices } from './services.js'
@@ -25,11 +26,12 @@ export async function diagnose(world: WorkflowWorld, o: DoctorOptions | undefine
 async function findAll(flow: Workflow, ref: string | undefined): Promise<readonly Finding[]> {
   const { cluster, call } = flow
   // Run the calls concurrently: without a leader, each of them waits for an election.
-  const [next, { items, stale }, authority, services] = await Promise.all([
+  const [next, { items, stale }, authority, services, dials] = await Promise.all([
     ref === undefined ? undefined : cluster.nodes.get(ref, call),
     cluster.nodes.list(call),
     cluster.ca.show(call),
     findServices(cluster.everywhere, call),
+    cluster.checkDials(call).catch(withoutDials),
   ])
   const hosts = findHosts(await hostReports(flow, next === undefined ? items : [next], stale, next?.id))
   const copies = stale
@@ -45,7 +47,19 @@ async function findAll(flow: Workflow, ref: string | undefined): Promise<readonl
   const status = await cluster.clusterStatus(call)
   const nodes = items.map((node) => (node.id === next?.id ? next : node)) // a very long list omits some details of each node
   const nowMs = flow.clock.wallMs()
-  return [...findSafety({ status, nodes, isStale: stale, authority, next: next?.id, nowMs }), ...hosts, ...services, ...copies]
+  return [
+    ...findSafety({ status, nodes, isStale: stale, authority, dials, next: next?.id, nowMs }),
+    ...hosts,
+    ...services,
+    ...copies,
+  ]
+}
+
+function withoutDials(error: unknown): Facts['dials'] {
+  if (isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
+    return { why: 'the peer runs an older release', remedy: 'ask a manager that is upgraded', isLasting: true }
+  const isLasting = isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')
+  return { why: messageOf(error), remedy: isLasting ? "ask a manager, as the cluster's admin" : 'ask again', isLasting }
 }
 
 /** A host that cannot be checked is only a warning, like its other findings. */

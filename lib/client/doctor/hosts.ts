@@ -2,6 +2,7 @@
 
 import type { Finding } from '../../contract/doctor.js'
 import type { HostReport } from '../../contract/nodes.js'
+import { uncheckedWords } from '../../drivers/engine-store.js'
 import { listOf } from '../../model/host-measures.js'
 
 const fine = {
@@ -26,6 +27,7 @@ export function findHosts(reports: readonly HostReport[]): readonly Finding[] {
     return [...groups.values()].map(({ text, remedy, nodes }) => ({
       check,
       state: 'watch',
+      ...(text.startsWith(uncheckedWords) && { unknown: true }),
       text: `on ${listOf(nodes)}, ${text}`,
       remedy,
     }))

@@ -7,25 +7,13 @@
 
 import { memory } from '../../base/size-text.js'
 import type { CertificateAuthority } from '../../contract/authority.js'
-import type { Check, Finding } from '../../contract/doctor.js'
+import type { Finding } from '../../contract/doctor.js'
 import type { Node, NodeLoad } from '../../contract/nodes.js'
-import type { Status } from '../../contract/status.js'
+import { portsOf } from '../../model/dials.js'
 import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/host-measures.js'
 import { findLevel, softwareOf } from '../../model/level.js'
-
-export interface Facts {
-  readonly status: Status
-  readonly nodes: readonly Node[]
-  /** The list of nodes comes from a manager without quorum. */
-  readonly isStale: boolean
-  readonly authority: CertificateAuthority
-  /** Id of the node to be stopped. Undefined means any one manager. */
-  readonly next: string | undefined
-  readonly nowMs: number
-}
-
-/** A problem found on one or more nodes. */
-type Remark = Required<Pick<Finding, 'text' | 'remedy'>> & { readonly state: 'watch' | 'stop' }
+import { findAddresses, remarksOnLinks, undiallable } from './addresses.js'
+import { type Facts, findingOf, namesOf, type Remark, remarkOn, unknown, watch } from './findings.js'
 
 export function findSafety(given: Facts): readonly Finding[] {
   // A manager of release 0.1.0 returns the nodes unsorted.
@@ -33,6 +21,7 @@ export function findSafety(given: Facts): readonly Finding[] {
   return [
     findQuorum(facts),
     findSilent(facts),
+    findAddresses(facts),
     findReleases(facts),
     findCertificates(facts),
     findClocks(facts),
@@ -52,14 +41,17 @@ function findQuorum(facts: Facts): Finding {
   const isVoting = stopping?.raft === 'leader' || stopping?.raft === 'voter'
   const isMissed = stopping === undefined || (isVoting && stopping.state !== 'down')
   const isLed = !status.stale && !isStale
-  if (isLed && reachable - Number(isMissed) >= needed) return { check: 'quorum', state: 'fine', text }
-  return { check: 'quorum', state: 'stop', text, remedy: quorumRemedy(facts, isLed && reachable === voters) }
+  if (!isLed || reachable - Number(isMissed) < needed)
+    return { check: 'quorum', state: 'stop', text, remedy: quorumRemedy(facts, isLed && reachable === voters) }
+  const remarks = (isMissed ? remarksOnLinks(facts) : []).map((remark) => ({ ...remark, text: `${text}; ${remark.text}` }))
+  return findingOf('quorum', text, remarks)
 }
 
 /** @param isWhole All voters are reachable, but there are too few to spare one. */
-function quorumRemedy({ nodes }: Facts, isWhole: boolean): string {
+function quorumRemedy({ nodes, status }: Facts, isWhole: boolean): string {
   const away = nodes.filter(({ role, state }) => role === 'manager' && state !== 'ready')
   if (away.length > 0) return `bring back ${namesOf(away)}`
+  if (status.quorum.why !== undefined) return `${status.quorum.why}; see addresses`
   if (!isWhole) return 'bring the others back, or wait until they are found'
   const learners = nodes.filter(({ raft }) => raft === 'learner')
   if (learners.length > 0) return `wait until ${namesOf(learners)} may vote`
@@ -67,9 +59,10 @@ function quorumRemedy({ nodes }: Facts, isWhole: boolean): string {
 }
 
 /** Finds nodes that are not ready, and nodes that report no health data for the other checks. */
-function findSilent({ nodes }: Facts): Finding {
+function findSilent({ nodes, isStale }: Facts): Finding {
   const ready = nodes.filter(({ state }) => state === 'ready')
   return findingOf('nodes', `${nodes.length} of ${nodes.length} are ready`, [
+    ...(isStale ? [unknown('their states are not known without a leader', 'see quorum')] : []),
     ...remarkOn(
       nodes.filter(({ state }) => state === 'down'),
       'down',
@@ -84,11 +77,13 @@ function findSilent({ nodes }: Facts): Finding {
       ready.filter((node) => node.load !== undefined && !isTelling(node.load) && softwareOf(node)?.level === 1),
       'of a release that says nothing of certificate, clock, log and disk',
       'look at these yourself',
+      unknown,
     ),
     ...remarkOn(
       ready.filter(({ load }) => load === undefined),
       'yet to report',
       'ask again in a moment',
+      unknown,
     ),
   ])
 }
@@ -105,6 +100,12 @@ function findReleases({ status: { level = 1 }, nodes }: Facts): Finding {
   const mixed = versions.map(([version, its]) => `${version} on ${namesOf(its)}`).join(', ')
   return findingOf('releases', `all run ${versions[0]?.[0] ?? 'the same'}, level ${level}`, [
     ...(versions.length < 2 ? [] : [watch(mixed, 'exchange the older ones too, managers first')]),
+    ...remarkOn(
+      nodes.filter((node) => softwareOf(node) === undefined),
+      'yet to register',
+      'see nodes',
+      unknown,
+    ),
     ...(holders.length === 0 ? [] : [watch(`level ${level} is held`, 'skein level release, when no older release is to return')]),
   ])
 }
@@ -135,12 +136,12 @@ function remarksOnRoutes({ routes = [] }: CertificateAuthority): readonly Remark
 }
 
 function findClocks(facts: Facts): Finding {
-  const unknown = facts.nodes.filter(({ load }) => load !== undefined && isTelling(load) && load.clockAheadMs === undefined)
+  const missing = facts.nodes.filter(({ load }) => load !== undefined && isTelling(load) && load.clockAheadMs === undefined)
   return findMeasured(facts, {
     check: 'clocks',
     fine: (most) => `within ${span(most)} of the leader's`,
     without: 'not compared yet',
-    more: unknown.length === 0 ? [] : [watch(`not compared yet with ${namesOf(unknown)}`, 'ask again in a minute')],
+    more: missing.length === 0 ? [] : [unknown(`not compared yet with ${namesOf(missing)}`, 'ask again in a minute')],
   })
 }
 
@@ -153,13 +154,14 @@ function findSyncs(facts: Facts): Finding {
 }
 
 /** Blocked datagrams never prevent a stop. Peers fall back to their links and detect failures a little later. */
-function findDatagrams({ nodes }: Facts): Finding {
+function findDatagrams(facts: Facts): Finding {
+  const { nodes } = facts
   const blocked = nodes.filter(({ load }) => load?.datagrams === false)
-  const ports = new Set(blocked.map(({ address }) => address.slice(address.lastIndexOf(':') + 1)))
-  const remedy = `open UDP port ${listOf([...ports])} there, as TCP is`
+  const isTcpClosed = undiallable(facts).some((node) => blocked.includes(node))
+  const remedy = isTcpClosed ? 'TCP is closed too; see addresses' : `open UDP port ${portsOf(blocked)} there`
   if (blocked.length > 0) return findingOf('datagrams', '', [watch(`blocked at ${namesOf(blocked)}`, remedy)])
   const isUsed = nodes.some(({ load }) => load?.datagrams !== undefined)
-  return isUsed ? findingOf('datagrams', 'they pass', []) : findingOf('datagrams', 'not used', ifNobodyTells(nodes))
+  return findingOf('datagrams', isUsed ? 'they pass' : 'not used', remarksOnUntold(nodes))
 }
 
 function findDisks(facts: Facts): Finding {
@@ -196,13 +198,16 @@ function findMeasured({ nodes, next, nowMs }: Facts, { check, fine, without, mor
   const text = listOf(bad.map((each) => `${each.node.name} ${words(each.value, each.load)}`))
   const remarks: Remark[] = bad.length === 0 ? [] : [{ state: isStop ? 'stop' : 'watch', text, remedy }]
   const [worst] = measured
-  if (worst !== undefined) return findingOf(check, fine(worst.value), [...remarks, ...more])
-  return findingOf(check, without, [...ifNobodyTells(nodes), ...more])
+  const concerned = check === 'log' ? nodes.filter(({ role }) => role === 'manager') : nodes
+  return findingOf(check, worst === undefined ? without : fine(worst.value), [...remarks, ...remarksOnUntold(concerned), ...more])
 }
 
-function ifNobodyTells(nodes: readonly Node[]): readonly Remark[] {
-  const isAnyTelling = nodes.some(({ load }) => load !== undefined && isTelling(load))
-  return isAnyTelling ? [] : [watch('not known of any node', 'see nodes')]
+/** A node that is down has its own line. */
+function remarksOnUntold(nodes: readonly Node[]): readonly Remark[] {
+  const up = nodes.filter(({ state }) => state !== 'down')
+  const untold = up.filter(({ load }) => load === undefined || !isTelling(load))
+  if (untold.length === up.length) return [unknown('not known of any node', 'see nodes')]
+  return untold.length === 0 ? [] : [unknown(`not known of ${namesOf(untold)}`, 'see nodes')]
 }
 
 /**
@@ -211,26 +216,4 @@ function ifNobodyTells(nodes: readonly Node[]): readonly Remark[] {
  */
 function isTelling({ certificateEnds }: NodeLoad): boolean {
   return certificateEnds !== undefined
-}
-
-function findingOf(check: Check, fine: string, remarks: readonly Remark[]): Finding {
-  if (remarks.length === 0) return { check, state: 'fine', text: fine }
-  return {
-    check,
-    state: remarks.some(({ state }) => state === 'stop') ? 'stop' : 'watch',
-    text: remarks.map(({ text }) => text).join('; '),
-    remedy: remarks.map(({ remedy }) => remedy).join('; '),
-  }
-}
-
-function remarkOn(nodes: readonly Node[], words: string, remedy: string): readonly Remark[] {
-  return nodes.length === 0 ? [] : [watch(`${namesOf(nodes)} ${nodes.length === 1 ? 'is' : 'are'} ${words}`, remedy)]
-}
-
-function watch(text: string, remedy: string): Remark {
-  return { state: 'watch', text, remedy }
-}
-
-function namesOf(nodes: readonly Node[]): string {
-  return listOf(nodes.map(({ name }) => name))
 }

@@ -52,6 +52,7 @@ export const peerMethods: Readonly<Record<string, Method>> = {
   'bulk.write': bulk,
 
   // From managers to any node, and between managers.
+  'agent.dial': agent,
   'agent.engine': agent,
   'agent.logs': agent,
   'agent.proxy': agent,

@@ -13,6 +13,8 @@ export type ProxyRequest =
   | { readonly type: 'idle'; readonly services: readonly string[] }
   /** Asks for addresses on the node that lead to these tasks or services, by id. */
   | { readonly type: 'addresses'; readonly tasks: readonly string[] }
+  /** Asks whether a connection passes to a task on another node. Earlier releases give no answer. */
+  | { readonly type: 'tunnel'; readonly task: string; readonly port: TaskPort }
   /** Asks whether a local task accepts connections. */
   | { readonly type: 'probe'; readonly task: string; readonly port: TaskPort }
 

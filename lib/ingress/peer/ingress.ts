@@ -18,7 +18,7 @@ import { defaultDrainMs, hasOwnAddress, isReachable } from '../../model/port.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { Call } from '../channel.js'
 import { type FoundProxy, findProxies } from '../find-proxies.js'
-import { type Member, type OtherNodes, otherNodesOf } from '../other-nodes.js'
+import { type Member, type OtherNodes, otherNodesOf, type Undiallable } from '../other-nodes.js'
 import type { LocalTask } from '../proxy/local-tasks.js'
 import type { NodeProxy, PeerCalls, ProxyIdentity, ProxyMetrics } from '../proxy/node-proxy.js'
 import { SocketDir } from '../socket-dir.js'
@@ -90,6 +90,7 @@ export class Ingress implements TaskTraffic {
   #silentNodes: ReadonlySet<string> | undefined
   /** The longest drain time of any service so far. It bounds the waits for a whole proxy. */
   #longestDrainMs = defaultDrainMs
+  #undiallable: Undiallable | undefined
   #isStopping = false
   #areMembersDue = false
   #unobserve: (() => void) | undefined
@@ -206,6 +207,14 @@ export class Ingress implements TaskTraffic {
     this.names.release(task)
     if (this.#tasks.delete(task)) this.#send('setTask', task, undefined)
     this.#retireIfUnused()
+  }
+
+  /** While the others cannot dial this node, it opens the tunnels to its tasks itself. Undefined ends that. */
+  openTunnels(undiallable: Undiallable | undefined): void {
+    if (undiallable === this.#undiallable) return
+    this.#undiallable = undiallable
+    if (undiallable !== undefined && this.#tasks.size > 0) this.#startProxy()
+    void this.#sendMembersSoon()
   }
 
   /** Lets another node open a tunnel to this node. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
@@ -365,7 +374,7 @@ export class Ingress implements TaskTraffic {
   }
 
   #needsProxyFor({ ports }: LocalTask): boolean {
-    return this.#world.address() === '' || ports.some(({ isProxied }) => isProxied)
+    return this.#world.address() === '' || this.#undiallable !== undefined || ports.some(({ isProxied }) => isProxied)
   }
 
   #startProxy(): void {
@@ -480,7 +489,7 @@ export class Ingress implements TaskTraffic {
 
   #otherNodes(): OtherNodes {
     const { identity, address, membership, options } = this.#world
-    const self = { id: identity.node, address: address() }
+    const self = { id: identity.node, address: address(), undiallable: this.#undiallable }
     return otherNodesOf(self, membership.members(), options.publishAddress)
   }
 

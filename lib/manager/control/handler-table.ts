@@ -63,6 +63,7 @@ export function handlerTable(world: ControlWorld): Handlers<AnyVerb> {
       clock: world.clock,
       store,
       facts: () => ({ ...world, isSilent: silence() }),
+      survey: world.survey,
       checkHosts: (ref, context) => checkHosts(world, ref, context),
       term: () => world.term(),
       checkRemovable: (record) => world.checkRemovable(record),

@@ -6,6 +6,8 @@ import { levelOf } from '../../model/level.js'
 import type { Node as NodeRecord } from '../../model/node.js'
 import { drainOps, refuseDrainOverBudget } from '../../orchestrator/index.js'
 import { findNode } from '../../store/index.js'
+import { checkDiallable, checkOthersLinked } from '../dials/guards.js'
+import type { Survey } from '../dials/survey.js'
 import { checkPromotable } from '../members/quorum-guard.js'
 import { type RetireWorld, retire } from '../members/retire.js'
 import { byName } from './filter.js'
@@ -14,6 +16,7 @@ import { type LiveFacts, presentNode, withOwnTasks } from './present.js'
 import type { Writer } from './writer.js'
 
 export interface NodeHandlersWorld extends RetireWorld, Writer {
+  readonly survey: Survey
   /** Asked once for each answer. */
   facts(): LiveFacts
   checkHosts(ref: string | undefined, context: CallContext): Promise<readonly HostReport[]>
@@ -29,7 +32,7 @@ const wholeLoadsMax = 5_000
 type NodeVerb = keyof typeof nodeVerbs
 
 export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
-  const { clock, store, facts, submit, once } = world
+  const { clock, store, survey, facts, submit, once } = world
   const view = () => store.view()
   const shown = (ref: string, { principal }: CallContext): Node =>
     withOwnTasks(presentNode(view(), findNode(view(), ref), facts()), principal)
@@ -42,6 +45,7 @@ export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
         const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down' })
       }
+      await checkOthersLinked(survey, view(), record)
       const endMs = clock.now() + context.deadlineMs
       // Use less than the caller's deadline, so that the caller receives the outcome.
       await retire(world, record, { ...context, deadlineMs: Math.ceil(context.deadlineMs * 0.9) })
@@ -78,9 +82,11 @@ export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
       if ((record.becoming ?? record.role) === role) return shown(record.id, context)
       if (role === 'worker') world.checkDemotable(record)
       else checkPromotable(record, levelOf(view().cluster))
+      await (role === 'worker' ? checkOthersLinked(survey, view(), record) : checkDiallable(survey, record))
       await submit([{ op: 'node.desire', id: record.id, role }], context)
       return shown(record.id, context)
     },
+    'nodes.dials': (_, context) => survey.report(context),
     'hosts.check': ({ ref }, context) => world.checkHosts(ref, context),
     'nodes.remove': remove,
     'nodes.leave': ({ ref }, context) => remove({ ref, force: true }, context),

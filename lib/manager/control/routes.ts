@@ -37,6 +37,7 @@ export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeV
           ...certificateWorld(world),
           sight: context,
           proxies,
+          isUndiallable: (node) => world.survey.book.isUndiallable(node),
           hasLeader: world.leaderNode() !== undefined,
           acmeFailure,
           explain,

@@ -21,6 +21,7 @@ import type { Turn } from '../../scheduler/index.js'
 import type { Sealed } from '../../store/backup-rule.js'
 import type { Store } from '../../store/store.js'
 import type { BlobKeeper } from '../blobs/blob-keeper.js'
+import type { Survey } from '../dials/survey.js'
 import type { Engines } from '../engines/engines.js'
 import type { Proxies } from '../http/proxies.js'
 import type { Router } from '../machines/router.js'
@@ -56,6 +57,7 @@ export interface ControlWorld extends LiveFacts, LeaseWorld, QueueWorld {
   readonly engines: Engines
   readonly proxies: Proxies
   readonly usage: UsageWatch
+  readonly survey: Survey
   readonly bulk: Bulk
   readonly askShelf: AskShelf
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */

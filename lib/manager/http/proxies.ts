@@ -6,7 +6,8 @@ import type { AskProxy, ProxyAnswer, ProxyRequest } from '../../contract/peers/p
 import type { Node } from '../../model/node.js'
 import type { View } from '../../store/view.js'
 
-export type NodeAnswer = ProxyAnswer & { readonly node: Node }
+/** `isUnknown`: the node gave no answer, and `problem` says why. */
+export type NodeAnswer = ProxyAnswer & { readonly node: Node; readonly isUnknown?: true }
 
 /** Two rounds of questions fit into a call's default deadline. */
 const answerMs = 4_000
@@ -41,7 +42,7 @@ export class Proxies {
     try {
       return { ...v.parse(answerSchema, await abortable(this.#send(node.id, request, signal), signal, request.type)), node }
     } catch (error) {
-      return { node, problem: signal.aborted ? 'it did not answer in time' : messageOf(error) }
+      return { node, problem: signal.aborted ? 'it did not answer in time' : messageOf(error), isUnknown: true }
     } finally {
       cancel()
     }

@@ -7,6 +7,7 @@ import { isContainer } from '../../model/driver-abilities.js'
 import { isFailing } from '../../model/health.js'
 import { RouteIndex } from '../../model/http-route.js'
 import { defaultNamespace, type Sight, sees } from '../../model/namespace.js'
+import type { Node } from '../../model/node.js'
 import type { ResolvedPort, TaskPort } from '../../model/port.js'
 import type { Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
@@ -20,8 +21,9 @@ import { presentMode } from '../control/present-mode.js'
 import { type CertificateWorld, certificateFault, validityOf } from './certificates.js'
 import { optionSteps } from './option-steps.js'
 import { listProblems, type NodeAnswer, type Proxies } from './proxies.js'
+import { type TunnelWorld, tunnelSteps } from './tunnel-step.js'
 
-export interface WalkWorld extends CertificateWorld {
+export interface WalkWorld extends CertificateWorld, TunnelWorld {
   /** Routes, ports and services that the caller may not see count as missing. */
   readonly sight: Sight
   readonly proxies: Pick<Proxies, 'ask' | 'askAll'>
@@ -50,17 +52,23 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
   if (inner !== undefined)
     return [
       found('name', 'ok', `${host} names service ${inner.service.spec.name}, for tasks and apps only`),
-      ...(await walkTasks(world, inner)),
+      ...(await walkTasks(
+        world,
+        inner,
+        [...view.nodes()].filter(({ state }) => state === 'ready'),
+      )),
     ]
 
   const published = publishedBackend(view, seen, port)
   const asked = await proxies.askAll({ type: 'listener', scheme, port, ...(published && { service: published.service.id }) })
   const answers = sight.namespace === defaultNamespace ? asked : asked.map(withoutHolder)
   const reached = answers.filter((answer) => addresses.some((address) => isAt(answer, address)))
-  const steps = [judgeName(host, addresses, reached), judgeListeners(port, reached.length > 0 ? reached : answers)]
+  const doors = reached.length > 0 ? reached : answers
+  const entries = doors.flatMap(({ node, problem }) => (problem === undefined ? node : []))
+  const steps = [judgeName(host, addresses, reached), markUnknown(judgeListeners(port, doors), doors)]
   if (published !== undefined) {
     steps.push(found('route', 'ok', `port ${port} is published by service ${published.service.spec.name}`))
-    return [...steps, ...(await walkTasks(world, published))]
+    return [...steps, ...(await walkTasks(world, published, published.port.mode === 'host' ? [] : entries))]
   }
   if (route === undefined) return [...steps, missingRoute(target, [...index.ofHost(host), ...routes], sight)]
 
@@ -76,7 +84,7 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
   if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(world, host, index.ofHost(host)))
   steps.push(...optionSteps(view, route))
   if (route.redirectTo !== undefined && route.redirectTo !== host) return steps
-  return [...steps, ...(await walkTasks(world, { service, port: portsOf(view, service)[portIndex] as TaskPort }))]
+  return [...steps, ...(await walkTasks(world, { service, port: portsOf(view, service)[portIndex] as TaskPort }, entries))]
 }
 
 function portsOf(view: View, { id, specVersion }: Service): readonly ResolvedPort[] {
@@ -91,7 +99,7 @@ function namedBackend(view: View, seen: NamespaceView, { host, port }: UrlTarget
   return { service, port: declared.find(({ target }) => target === port) ?? declared[0] ?? { protocol: 'tcp', target: port } }
 }
 
-function publishedBackend(view: View, seen: NamespaceView, number: number): Backend | undefined {
+function publishedBackend(view: View, seen: NamespaceView, number: number): (Backend & { port: ResolvedPort }) | undefined {
   for (const service of seen.services()) {
     const port = portsOf(view, service).find(({ published, protocol }) => published === number && protocol === 'tcp')
     if (port !== undefined) return { service, port }
@@ -149,10 +157,9 @@ function judgeCertificate({ view, open, wallMs, acmeFailure }: WalkWorld, host: 
   )
 }
 
-async function walkTasks(
-  { view, proxies, explain, hasLeader }: WalkWorld,
-  { service, port }: Backend,
-): Promise<readonly PathStep[]> {
+/** @param entries The nodes that take the request. */
+async function walkTasks(world: WalkWorld, { service, port }: Backend, entries: readonly Node[]): Promise<readonly PathStep[]> {
+  const { view, proxies, explain, hasLeader } = world
   if (service.autoscaled?.replicas === 0)
     return [
       hasLeader
@@ -179,12 +186,17 @@ async function walkTasks(
     return [found('healthy task', 'broken', `service ${service.spec.name} has no healthy task: ${why}`)]
   }
   const probes = healthy.slice(0, probedTasksMax).map(({ task, node }) => proxies.ask(node, { type: 'probe', task, port }))
+  const answers = await Promise.all(probes)
+  const accepting = healthy.filter((_, at) => answers[at]?.problem === undefined)
+  // After a wait for a silent node, a third round of questions would miss the call's deadline.
+  const asked = answers.some(({ isUnknown }) => isUnknown) ? [] : entries
   const has = `service ${service.spec.name} has ${healthy.length}`
   return [
     unready === undefined
       ? found('healthy task', 'ok', has)
       : found('healthy task', 'warning', `${has}, and ${alsoUnready.length + 1} not ready: ${await explain(unready)}`),
-    judgeProbes(await Promise.all(probes)),
+    markUnknown(judgeProbes(answers), answers),
+    ...(await tunnelSteps(world, asked, accepting, port)),
   ]
 }
 
@@ -193,4 +205,10 @@ function judgeProbes(answers: readonly NodeAnswer[]): PathStep {
   if (count === 0) return found('port', 'broken', listProblems(answers.slice(0, 1)))
   const words = `${count} of ${answers.length} tasks accept a connection`
   return count === answers.length ? found('port', 'ok', words) : found('port', 'warning', `${words}; ${listProblems(answers)}`)
+}
+
+/** A step is unknown if all that speaks against it is the silence of nodes. */
+function markUnknown(step: PathStep, answers: readonly NodeAnswer[]): PathStep {
+  const isUnknown = step.state !== 'ok' && answers.every(({ problem, isUnknown }) => problem === undefined || isUnknown)
+  return isUnknown ? { ...step, unknown: true, text: `not checked on ${listProblems(answers)}` } : step
 }

@@ -90,7 +90,8 @@ export class PeerBulk implements Bulk {
     const { clock, pool, manager, managers, self } = this.#world
     if (hops >= hopsMax || (hops > 0 && manager() === undefined)) throw broken('no link leads to the node')
     const leader = manager()?.leaderNode()
-    if (leader === self().node && offer.address === '') await linked(pool(), clock, offer.node, signal).catch(() => undefined) // a missing link is reported below
+    const isUndiallable = offer.address === '' || this.#failedAtMs.has(offer.address)
+    if (leader === self().node && isUndiallable) await linked(pool(), clock, offer.node, signal).catch(() => undefined) // a missing link is reported below
     const direct = await this.#linkTo(offer)
     if (direct !== undefined) return direct
     const relays = managers().filter(({ node }) => (manager() === undefined ? pool().link(node) !== undefined : node === leader))

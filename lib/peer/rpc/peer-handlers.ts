@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Shelf } from '../../blobs/index.js'
 import type { LogRequest, NodeLine } from '../../contract/logs.js'
+import { type DialRequest, dialRequestSchema } from '../../contract/peers/dials.js'
 import { readCredentialRequest, readJoinRequest, readKeyRequest } from '../../contract/peers/join.js'
 import type { ProxyRequest } from '../../contract/peers/proxy.js'
 import type { ManagerAddress } from '../../contract/peers/session.js'
@@ -29,6 +30,7 @@ export interface HandlerWorld extends ControlHandlerWorld {
   pool(): LinkPool
   ingress(): Ingress
   readonly clock: Clock
+  dial(request: DialRequest): Promise<unknown>
   engine(request: unknown, signal: AbortSignal): Promise<unknown>
   /** Handles `join.meet` from a peer that holds a founding token. */
   meet(question: unknown): Promise<unknown>
@@ -74,6 +76,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     manager().desk.trustUpdates(mustRenew(identity) ? 'stranger' : 'member', signal),
   )
   installSessionHandlers(handlers, { manager, pool: world.pool, clock: world.clock })
+  handlers.set('agent.dial', (value) => world.dial(read(dialRequestSchema, value)))
   handlers.set('agent.engine', (value, { signal }) => world.engine(value, signal))
   handlers.set('agent.proxy', (value) => world.ingress().answerLeader(value as ProxyRequest))
   installBulkHandlers(handlers, world.bulk)

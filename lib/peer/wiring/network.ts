@@ -19,6 +19,7 @@ import { PeerGossip } from '../membership/peer-gossip.js'
 import { PeerMembership } from '../membership/peer-membership.js'
 import { throwIfStopping } from '../parts.js'
 import { auditRefusals } from '../rpc/control-handlers.js'
+import { answerDial } from '../rpc/dial-calls.js'
 import { callEngine } from '../rpc/engine-calls.js'
 import { localLogs } from '../rpc/local-logs.js'
 import { installHandlers } from '../rpc/peer-handlers.js'
@@ -43,6 +44,7 @@ export async function startLinks(peer: PeerState, gate: Gate): Promise<void> {
     pool: () => peer.thePool(),
     clock: peer.clock,
     gate,
+    dial: (request) => answerDial(peer, request),
     engine: (request, signal) => callEngine(peer.options.drivers, request, signal),
     ingress: () => started(peer.ingress, 'ingress'),
     meet: (question) => peer.comingIn.asked(question, peer.ownKeys()),

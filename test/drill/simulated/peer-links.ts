@@ -1,9 +1,11 @@
 /** A peer's pretended link pool, and the calls that its manager and its agent make over it. */
+
 import { once } from 'node:events'
 import type { AgentLink } from '../../../lib/agent/agent.js'
 import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
+import { type DialAnswer, type DialRequest, dialAnswerMs, dialMs } from '../../../lib/contract/peers/dials.js'
 import type { SessionApi } from '../../../lib/contract/peers/session.js'
 import type { ManagerOptions } from '../../../lib/manager/index.js'
 import type { LinkEvent, LinkPool } from '../../../lib/overlay/transport/index.js'
@@ -71,6 +73,7 @@ export class PeerLinks implements Socket<Far> {
         await pause(this.clock, finding === 'silent' ? 1_000 : 2)
         return finding
       },
+      askDial: (request) => this.#answerDial(request),
       bulk: uploadBulk,
       // Gossip, logs, blobs and state machines take no part.
       askShelf: () => Promise.reject(unreachable('shelf')),
@@ -103,6 +106,16 @@ export class PeerLinks implements Socket<Far> {
     return { api, closed: link.closed }
   }
 
+  async #answerDial(request: DialRequest): Promise<DialAnswer> {
+    const { node, targets, dials } = request
+    if (node !== this.node)
+      return await this.#to(node).call(({ links }) => links.#answerDial(request), { deadlineMs: dialAnswerMs })
+    if (dials !== undefined) this.owner?.manager.survey.adopt(dials)
+    const findings = targets.map(({ address }) => this.#network.dial(this.host, address.replace(/:.*/, '')))
+    if (findings.includes('silent')) await pause(this.clock, dialMs)
+    return findings.map((finding) => (finding === 'accepting' ? {} : { fault: finding }))
+  }
+
   #pool(): LinkPool {
     const pool = {
       linksOfRole: () => [],
@@ -123,6 +136,8 @@ export class PeerLinks implements Socket<Far> {
         })
         return this.links.has(node)
       },
+      call: async (node: string, method: string, request: DialRequest, o: object) =>
+        await this.#to(node).call(async ({ links }) => (method === 'agent.dial' ? await links.#answerDial(request) : []), o),
       callBulk: async (node: string, _method: string, { from, piece }: { from: number; piece: Uint8Array }, o: object) =>
         await this.#to(node).call(({ manager }) => manager.raft.receiveSnapshotPiece(from, piece), o),
     }

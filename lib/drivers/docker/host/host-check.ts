@@ -113,16 +113,14 @@ export class HostCheck {
       ]
     }
     const hidden = whyBridgesHide(info)
-    const onlyLocal = 'containers find each other by name only on this node'
-    if (hidden !== undefined)
-      return [...rights, { check: 'names', text: `${onlyLocal}: ${hidden}`, remedy: 'use Docker Engine, run by root on Linux' }]
+    if (hidden !== undefined) return [...rights, ...onlyLocalNames(hidden, 'use Docker Engine, run by root on Linux')]
     try {
       const asksOutside = await isOutsideAnswered()
       const result = await this.#probe({ asksOutside })
       const obstacle = this.#world.namesObstacle()
       if (obstacle === undefined) return [...rights, ...(await this.#problemsOf(result))]
-      const [why, remedy = 'see the log of the peer'] = obstacle.split('; ')
-      return [...rights, { check: 'names', text: `${onlyLocal}: ${why}`, remedy }]
+      const [why = '', remedy = 'see the log of the peer'] = obstacle.split('; ')
+      return [...rights, ...onlyLocalNames(why, remedy)]
     } catch (error) {
       return [...rights, ...unchecked(messageOf(error))]
     }
@@ -149,6 +147,14 @@ export class HostCheck {
       { check: 'names', text: lost, remedy: 'open the firewall' },
     ]
   }
+}
+
+/** The probe of the firewall asks the node for a name. */
+function onlyLocalNames(why: string, remedy: string): readonly HostProblem[] {
+  return [
+    { check: 'names', text: `containers find each other by name only on this node: ${why}`, remedy },
+    ...unchecked('the node serves no names').filter(({ check }) => check === 'firewall'),
+  ]
 }
 
 function unchecked(why: string): readonly HostProblem[] {

@@ -35,6 +35,8 @@ export async function answerLeader(
       return { idleMs: await idleMsOf(context, virtual, request.services) }
     case 'addresses':
       return await virtual.addressesOf(request.tasks)
+    case 'tunnel':
+      return await probeTunnel(context, request)
     case 'probe':
       return await probe(context, request)
   }
@@ -57,6 +59,20 @@ async function checkListener(context: ProxyContext, http: HttpRoutes, request: R
   if (status.state !== 'closed' && (published || http.ports[scheme] === port)) return { addresses }
   if (published) return { addresses, problem: 'the peer is stopping' }
   return { addresses, problem: http.whyClosed(scheme) ?? `it serves ${scheme} routes on port ${http.ports[scheme]}` }
+}
+
+async function probeTunnel({ catalog, dialer }: ProxyContext, { task: id, port }: RequestOf<'tunnel'>): Promise<ProxyAnswer> {
+  const task = catalog.task(id)
+  if (task === undefined) throw new Error('it does not know the task yet')
+  const open = () => dialer.open(task, { service: task.service, port })
+  try {
+    // A new tunnel may take longer than one attempt.
+    const stream = await open().catch(open)
+    stream.destroy()
+    return {}
+  } catch (error) {
+    return { problem: messageOf(error) }
+  }
 }
 
 async function probe({ local }: ProxyContext, { task, port }: RequestOf<'probe'>): Promise<ProxyAnswer> {

@@ -1,0 +1,30 @@
+/** `agent.dial`, by which a manager has a node try addresses, and sends it the results that concern it. */
+import * as v from 'valibot'
+
+/** Allows for two lost SYNs, which Linux repeats after 1 and 3 s. */
+export const dialMs = 4_000
+/** Covers a node's dials, and fits into the default deadline of a call. */
+export const dialAnswerMs = dialMs + 1_500
+export const faultLengthMax = 300
+
+const text = v.string()
+const fault = v.exactOptional(v.pipe(text, v.maxLength(faultLengthMax)))
+
+export const dialRequestSchema = v.object({
+  /** A manager passes on a request for another node. */
+  node: text,
+  targets: v.array(v.object({ id: text, address: text })),
+  /** Absent while the node's own address is untried. `except`: the nodes to which it need not open tunnels. */
+  own: v.exactOptional(v.object({ isDiallable: v.boolean(), except: v.array(text) })),
+  /** The leader's results, for the other managers. */
+  dials: v.exactOptional(
+    v.array(v.object({ from: text, to: text, address: text, fault, isInferred: v.exactOptional(v.literal(true)) })),
+  ),
+})
+
+/** In the order of the targets. Null for an attempt that says nothing about the address. */
+export const dialAnswerSchema = v.array(v.nullable(v.object({ fault })))
+
+export type DialRequest = v.InferOutput<typeof dialRequestSchema>
+export type DialAnswer = v.InferOutput<typeof dialAnswerSchema>
+export type AskDial = (request: DialRequest) => Promise<unknown>

@@ -1,0 +1,85 @@
+/** What follows from who can dial whom. Pure. */
+import { listOf } from './host-measures.js'
+
+/** The result of one node's attempt to open a new link to another. Nodes are named by id. */
+export interface Dial {
+  readonly from: string
+  readonly to: string
+  readonly address: string
+  /** Absent if the right node answered. */
+  readonly fault?: string
+  /** `from` runs an older release, which only counts its links. The result holds for the pair, and not for the address. */
+  readonly isInferred?: true
+}
+
+export interface DialReport {
+  /** The voters that answer. */
+  readonly answering: readonly string[]
+  /** The dials between managers, and those from and to each node with a failed dial. */
+  readonly dials: readonly Dial[]
+  /** The nodes that are up, and of which a dial has no result. */
+  readonly untried: readonly string[]
+}
+
+export type Pair = readonly [string, string]
+
+/** A link carries both directions, so one good dial joins a pair. It is `cut` once both dials have failed. */
+export function judgePairs(nodes: readonly string[], dials: readonly Dial[]): Record<'cut' | 'unknown', readonly Pair[]> {
+  const passes = new Map(dials.map(({ from, to, fault }) => [`${from} ${to}`, fault === undefined]))
+  const pairs = { cut: [] as Pair[], unknown: [] as Pair[] }
+  for (const [at, a] of nodes.entries())
+    for (const b of nodes.slice(at + 1)) {
+      const both = [passes.get(`${a} ${b}`), passes.get(`${b} ${a}`)]
+      if (!both.includes(true)) pairs[both.includes(undefined) ? 'unknown' : 'cut'].push([a, b])
+    }
+  return pairs
+}
+
+/**
+ * How many of the answering voters may fail, whichever they are. Negative if an election may fail already.
+ *
+ * An election is certain only among a majority that all reach each other, because any of them may have the longest log. The
+ * largest such groups have a member in common while they are a majority, so the worst loss shrinks them all.
+ */
+export function spareVoters(voters: number, answering: readonly string[], cut: readonly Pair[]): number {
+  return largestGroup(answering, cut) - (Math.floor(voters / 2) + 1)
+}
+
+function largestGroup(nodes: readonly string[], cut: readonly Pair[]): number {
+  const left = cut.filter((pair) => pair.every((node) => nodes.includes(node)))
+  const [node] = left[0] ?? []
+  if (node === undefined) return nodes.length
+  const others = nodes.filter((each) => each !== node)
+  const unreached = new Set(left.filter((pair) => pair.includes(node)).flat())
+  const reached = others.filter((each) => !unreached.has(each))
+  const withNode = 1 + largestGroup(reached, left)
+  // A node that misses only one other can take that node's place in any group.
+  return others.length - reached.length === 1 ? withNode : Math.max(withNode, largestGroup(others, left))
+}
+
+export function isFailed({ fault, isInferred }: Dial): boolean {
+  return fault !== undefined && !isInferred
+}
+
+/** By the id of a manager, the workers that have failed to dial each of the other managers. */
+export function dependants(managers: readonly string[], dials: readonly Dial[]): ReadonlyMap<string, readonly string[]> {
+  const left = new Map<string, readonly string[]>()
+  for (const { from, to } of dials.filter(isFailed)) {
+    const rest = (left.get(from) ?? managers).filter((each) => each !== to)
+    if (!managers.includes(from) && managers.includes(to)) left.set(from, rest)
+  }
+  const workersOf = (manager: string) => [...left].flatMap(([id, its]) => (its.every((each) => each === manager) ? id : []))
+  return new Map(managers.map((manager) => [manager, workersOf(manager)]))
+}
+
+export function describeCut(cut: readonly Pair[], nameOf: (node: string) => string): string {
+  return `${listOf(cut.map((pair) => pair.map(nameOf).sort().join(' and ')).sort())} cannot dial each other`
+}
+
+export function portsOf(nodes: readonly { readonly address: string }[]): string {
+  return listOf([...new Set(nodes.map(({ address }) => address.slice(address.lastIndexOf(':') + 1)))])
+}
+
+export function dialRemedy(nodes: readonly { readonly name: string; readonly address: string }[]): string {
+  return `open port ${portsOf(nodes)} for TCP and UDP on ${listOf(nodes.map(({ name }) => name))}, or correct --listen and --advertise there`
+}

@@ -1,0 +1,48 @@
+/** A node's end of `agent.dial`. */
+import { isOneOf, messageOf } from '../../base/errors.js'
+import { type DialAnswer, type DialRequest, dialAnswerMs, dialMs, faultLengthMax } from '../../contract/peers/dials.js'
+import type { Ingress } from '../../ingress/index.js'
+import type { Manager } from '../../manager/index.js'
+import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
+
+export interface Dialler {
+  readonly id: string
+  readonly manager: Manager | undefined
+  readonly ingress: Ingress | undefined
+  thePool(): LinkPool
+}
+
+/** One end is busy, stops, or is changing its certificate. */
+const passing = [
+  'ERR_SKEIN_BUSY',
+  'ERR_SKEIN_STOPPED',
+  'ERR_SKEIN_FORBIDDEN',
+  'ERR_SKEIN_BAD_CERTIFICATE',
+  'ERR_SKEIN_ALREADY_EXISTS',
+] as const
+
+/** Carries out a request for this node, and sends any other to its node. @throws {SkeinError} as `Link.call` */
+export async function answerDial(peer: Dialler, request: DialRequest): Promise<unknown> {
+  const { node, targets, own, dials } = request
+  const pool = peer.thePool()
+  if (node !== peer.id) {
+    const link = pool.link(node)
+    if (link === undefined) throw noLinkTo(node)
+    return await link.call('agent.dial', request, { deadlineMs: dialAnswerMs })
+  }
+  if (own !== undefined) peer.ingress?.openTunnels(own.isDiallable ? undefined : { except: new Set(own.except) })
+  if (dials !== undefined) peer.manager?.survey.adopt(dials)
+  return await Promise.all(targets.map(({ id, address }) => tryAddress(pool, id, address)))
+}
+
+/** The handshake proves who answers. A second link leaves the main link alone, and every release accepts it. */
+async function tryAddress(pool: LinkPool, node: string, address: string): Promise<DialAnswer[number]> {
+  try {
+    const link = await pool.dial(address, { purpose: 'bulk', deadlineMs: dialMs })
+    link.close('not in use')
+    return link.identity.node === node ? {} : { fault: `another node answers at ${address}` }
+  } catch (error) {
+    const fault = messageOf(error).slice(0, faultLengthMax)
+    return isOneOf(error, passing) || /\b(EMFILE|ENFILE|ENOBUFS)\b/.test(fault) ? null : { fault }
+  }
+}

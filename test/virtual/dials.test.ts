@@ -1,0 +1,87 @@
+import { readFileSync } from 'node:fs'
+import t from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
+import { pause } from '../../lib/base/pause.js'
+import type { Peer } from '../../lib/index.js'
+import type { Transport } from '../../lib/overlay/transport/index.js'
+import { found, leaderOf, type Place } from '../cluster/places.js'
+import { network } from './network.js'
+import { clock, connect, eventually, freePorts, freshDir, pass, startPeer, type Teardown } from './support.js'
+
+/** Like ufw, the firewall drops new connections to the `closed` addresses, and leaves open connections alone. */
+async function behindFirewalls(t: Teardown) {
+  const closed = new Set<string>()
+  const counts = { dials: 0 }
+  const transport: Transport = {
+    listen: (...given) => network.transport.listen(...given),
+    async dial(address, credentials, signal) {
+      counts.dials++
+      while (closed.has(address) && !signal.aborted) await pause(clock, 1_000, signal)
+      return await network.transport.dial(address, credentials, signal)
+    },
+  }
+  const town = await found(t, 3, 1, { network: { ...network, transport }, options: { logger: silentLogger } })
+  const [m1, m2, m3, w1] = town.places as [Place, Place, Place, Place]
+  const allMayLose = (count: number) =>
+    eventually(`each manager says that ${count} may be lost`, async () =>
+      town.managers.map(({ peer }) => peer.status().quorum).every(({ mayLose, unknown }) => mayLose === count && !unknown),
+    )
+  await allMayLose(1)
+  return { ...town, m1, m2, m3, w1, closed, counts, allMayLose }
+}
+
+const finding = async (peer: Peer, node: string, name: string) =>
+  (await peer.doctor({ node })).findings.find(({ check }) => check === name)
+
+t.test('the results follow a firewall that closes and opens', async (t) => {
+  const { m1, m2, m3, closed, allMayLose } = await behindFirewalls(t)
+  t.match(await finding(m2.peer, 'm1', 'addresses'), { state: 'fine' })
+  closed.add(m2.peer.address).add(m3.peer.address)
+  await pass(30_000)
+  await allMayLose(0)
+  t.equal(m3.peer.status().quorum.why, 'm2 and m3 cannot dial each other')
+  t.match(await finding(m2.peer, 'm1', 'quorum'), { state: 'stop' })
+  t.match(await finding(m1.peer, 'm1', 'addresses'), { state: 'stop', text: /^w1 can dial no manager but m1/ })
+  t.match(await finding(m1.peer, 'm2', 'quorum'), { state: 'fine' })
+  await t.rejects(m1.peer.nodes.demote('m1'), { message: /m2 and m3 cannot dial each other/ })
+  closed.clear()
+  await allMayLose(1)
+  closed.add(m2.peer.address).add(m3.peer.address)
+  t.match(await finding(m1.peer, 'm1', 'quorum'), { state: 'stop' }, 'doctor dials anew')
+})
+
+t.test('a closed worker stays known across a change of leader, and a restart is no closed port', async (t) => {
+  const town = await behindFirewalls(t)
+  const { m1, w1, closed, counts } = town
+  closed.add(w1.peer.address)
+  t.match(await finding(m1.peer, 'w1', 'addresses'), { state: 'watch', text: /^w1 cannot be dialled/ })
+  await m1.stop()
+  await pass(3_000)
+  await m1.start()
+  await town.allMayLose(1)
+  const { peer } = await leaderOf(town)
+  await t.rejects(peer.nodes.promote('w1'), { code: 'ERR_SKEIN_PRECONDITION', message: /w1 cannot be dialled/ })
+  closed.clear()
+  t.match(await finding(peer, 'm1', 'addresses'), { state: 'fine' })
+  await pass(15_000)
+  counts.dials = 0
+  await pass(30_000)
+  t.ok(counts.dials <= 20, `${counts.dials} dials in 30 s of rest; a round has 10`)
+})
+
+t.test('an address at which another node answers is not diallable', async (t) => {
+  const m1 = await startPeer(t, { name: 'm1' })
+  const join = await m1.invite('worker')
+  const w1 = await startPeer(t, { name: 'w1', join })
+  await startPeer(t, { name: 'w2', join, advertise: w1.address })
+  await startPeer(t, { name: 'w3', join, advertise: m1.address })
+  await t.rejects(m1.nodes.promote('w2'), { message: /another node answers at/ })
+  await t.rejects(m1.nodes.promote('w3'), { message: /leads back to this peer itself/ })
+})
+
+t.test('the control file leads to the bound address', async (t) => {
+  const dir = freshDir(t)
+  await startPeer(t, { name: 'm1', dir, advertise: `127.0.0.1:${await freePorts(1)}` })
+  await using client = await connect(JSON.parse(readFileSync(`${dir}/control.json`, 'utf8')).url)
+  t.equal((await client.clusterStatus()).name, 'm1')
+})
