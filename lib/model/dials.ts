@@ -1,5 +1,9 @@
 /** What follows from who can dial whom. Pure. */
 import { listOf } from './host-measures.js'
+import type { Node } from './node.js'
+
+/** From this level on, a node dials on request and opens its own tunnels. */
+export const dialLevel = 6
 
 /** The result of one node's attempt to open a new link to another. Nodes are named by id. */
 export interface Dial {
@@ -80,6 +84,11 @@ export function portsOf(nodes: readonly { readonly address: string }[]): string 
   return listOf([...new Set(nodes.map(({ address }) => address.slice(address.lastIndexOf(':') + 1)))])
 }
 
-export function dialRemedy(nodes: readonly { readonly name: string; readonly address: string }[]): string {
+/** Also names the option with which a worker needs no open port. */
+export function closedRemedy(nodes: readonly Pick<Node, 'name' | 'address' | 'role'>[]): string {
+  return dialRemedy(nodes) + (nodes.some(({ role }) => role === 'worker') ? '; a worker behind NAT may use --listen none' : '')
+}
+
+export function dialRemedy(nodes: readonly Pick<Node, 'name' | 'address'>[]): string {
   return `open port ${portsOf(nodes)} for TCP and UDP on ${listOf(nodes.map(({ name }) => name))}, or correct --listen and --advertise there`
 }

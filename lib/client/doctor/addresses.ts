@@ -1,7 +1,17 @@
 /** Judges who can dial whom, for the stop of a peer. Pure. */
 import type { Finding } from '../../contract/doctor.js'
 import type { Node } from '../../contract/nodes.js'
-import { type DialReport, dependants, describeCut, dialRemedy, isFailed, judgePairs, spareVoters } from '../../model/dials.js'
+import {
+  closedRemedy,
+  type DialReport,
+  dependants,
+  describeCut,
+  dialLevel,
+  dialRemedy,
+  isFailed,
+  judgePairs,
+  spareVoters,
+} from '../../model/dials.js'
 import { listOf } from '../../model/host-measures.js'
 import { softwareOf } from '../../model/level.js'
 import { type Facts, findingOf, namesOf, type Remark, unknown, watch } from './findings.js'
@@ -63,12 +73,11 @@ function remarksOnClosed(facts: Facts, { dials }: DialReport): readonly Remark[]
     const diallers = dials.filter((dial) => dial.to === id && isFailed(dial)).map(({ from }) => from)
     return `${name} cannot be dialled at ${address} (by ${namesOf(among(facts.nodes, diallers))})`
   })
-  const forWorkers = closed.some(({ role }) => role === 'worker') ? '; a worker behind NAT may use --listen none' : ''
-  return [watch(listOf(texts), dialRemedy(closed) + forWorkers)]
+  return [watch(listOf(texts), closedRemedy(closed))]
 }
 
 function isOlder(node: Node): boolean {
-  return (softwareOf(node)?.level ?? 1) < 6
+  return (softwareOf(node)?.level ?? 1) < dialLevel
 }
 
 function among(nodes: readonly Node[], ids: readonly string[]): readonly Node[] {

@@ -6,7 +6,16 @@ import type { CallHead } from '../../contract/call.js'
 import type { Params, Result, Verb } from '../../contract/control.js'
 import { type AskDial, type DialAnswer, type DialRequest, dialAnswerMs, dialAnswerSchema } from '../../contract/peers/dials.js'
 import type { Status } from '../../contract/status.js'
-import { type Dial, type DialReport, describeCut, isFailed, judgePairs, type Pair, spareVoters } from '../../model/dials.js'
+import {
+  type Dial,
+  type DialReport,
+  describeCut,
+  dialLevel,
+  isFailed,
+  judgePairs,
+  type Pair,
+  spareVoters,
+} from '../../model/dials.js'
 import { softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
@@ -26,13 +35,14 @@ export interface SurveyWorld {
   answering(): readonly string[]
 }
 
-const dialLevel = 6
 const lookMs = 1_000
 const pingMs = 1_500
 /** Spare managers are hubs up to this number. Each hub costs every node a dial. */
 const hubsMax = 7
 /** Besides the hubs, a report tries this many nodes afresh. */
 const freshMax = 32
+/** The rest of a report's deadline is left for the caller's other checks. */
+const shareOfDeadline = 0.6
 
 export class Survey {
   readonly #world: SurveyWorld
@@ -124,7 +134,7 @@ export class Survey {
     await settlesWithin(
       Promise.all([...late].map((id) => this.turn(id).then(() => late.delete(id)))),
       clock,
-      head.deadlineMs * 0.8,
+      head.deadlineMs * shareOfDeadline,
     )
     const dials = this.book.notable.filter(({ from, fault }) => fault !== undefined || !late.has(from))
     return { answering: answering(), dials, untried: [...new Set([...late, ...book.untried()])] }

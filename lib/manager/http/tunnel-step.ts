@@ -1,6 +1,6 @@
 /** The step of `skein why` between the node that takes a request and the node of its task. */
 import type { PathStep } from '../../contract/routes.js'
-import { dialRemedy } from '../../model/dials.js'
+import { dialLevel, dialRemedy } from '../../model/dials.js'
 import { listOf } from '../../model/host-measures.js'
 import { softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
@@ -28,7 +28,7 @@ export async function tunnelSteps(
   const taskOn = new Map(tasks.map(({ node, task }) => [node, task]))
   const ask = async (from: Node, to: Node): Promise<NodeAnswer> => {
     if (from.id === to.id) return { node: from }
-    if ((softwareOf(from)?.level ?? 1) < 6) return { node: from, problem: 'it runs an older release', isUnknown: true }
+    if ((softwareOf(from)?.level ?? 1) < dialLevel) return { node: from, problem: 'it runs an older release', isUnknown: true }
     return await proxies.ask(from, { type: 'tunnel', task: taskOn.get(to) ?? '', port })
   }
   const ways = await Promise.all(

@@ -29,6 +29,7 @@ export interface DeskWorld {
   waitsFor(task: Task): string | undefined
   leading(): boolean
   queueKeeper(): { workersOf(queue: string): number }
+  readonly survey: { readonly book: Pick<Facts, 'dialOf'> }
   routeCertificates(): Facts['certificates']
 }
 
@@ -149,6 +150,7 @@ export class ProblemDesk {
       requestsOf: (service) => usage.lately(service),
       lastRequestsOf: (service) => usage.lastRequests(service),
       workersOf: (queue) => (this.#world.leading() ? this.#world.queueKeeper().workersOf(queue) : undefined),
+      dialOf: (node) => this.#world.survey.book.dialOf(node),
       certificates: this.#certificates(),
       webhookFailure: view.webhook() && this.webhookFailure,
     }

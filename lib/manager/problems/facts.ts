@@ -3,6 +3,7 @@
 import type { NodeLoad } from '../../contract/nodes.js'
 import type { Problem } from '../../contract/problems.js'
 import type { RouteCertificate } from '../../contract/routes.js'
+import type { Dial } from '../../model/dials.js'
 import type { Node } from '../../model/node.js'
 import { isTerminal, type Task, taskId } from '../../model/task.js'
 import type { View } from '../../store/view.js'
@@ -22,6 +23,8 @@ export interface Facts {
   /** True if the node does not answer this manager, whatever its record says. */
   isSilent(node: Node): boolean
   load(node: string): NodeLoad | undefined
+  /** A failed dial of the node, or else a good one. Undefined if its address is untried. */
+  dialOf(node: string): Dial | undefined
   /** Why a task has no node, or has not been started. Only the leader knows. */
   waitsFor(task: Task): string | undefined
   /** A service's requests in the last 10 to 20 s. */
@@ -38,6 +41,7 @@ export interface Facts {
 /** The first word of a problem's id. Each topic needs an ending in `open-problems`. */
 export type Topic =
   | Exclude<Problem['kind'], 'unreachable'>
+  | 'dial'
   | 'ports'
   | 'reach'
   | 'blobs'

@@ -5,6 +5,7 @@ import { inNamespace } from '../../model/namespace.js'
 import { withNamespaceFlag } from '../../model/namespace-flag.js'
 import { type Facts, type Found, joined } from './facts.js'
 import { findBlobs, findCertificates, findTransfers, findVolumes } from './of-data.js'
+import { findDials } from './of-dials.js'
 import { findDisks, findEarlierData, findUnmeasured } from './of-disks.js'
 import { findDuties } from './of-duties.js'
 import { findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
@@ -64,6 +65,7 @@ export function findAll(facts: Facts): readonly Found[] {
     ...findEarlierData(facts),
     ...findPurges(facts),
     ...findBlobs(facts),
+    ...findDials(facts),
     ...findHosts(facts, nodes),
     ...findReleases(facts),
     ...findWebhook(facts),

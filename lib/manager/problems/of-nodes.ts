@@ -1,5 +1,6 @@
 /** Finds the problems of the quorum, of nodes and of their hosts. Pure. */
 
+import { closedRemedy, portsOf } from '../../model/dials.js'
 import { driverTroubles } from '../../model/driver-status.js'
 import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/host-measures.js'
 import { findLevel, softwareOf } from '../../model/level.js'
@@ -107,7 +108,7 @@ const measureTitles = {
 export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): Generator<Found> {
   for (const node of facts.view.nodes()) {
     if (node.state === 'down' || facts.isSilent(node)) continue
-    const { id, name, address } = node
+    const { id, name } = node
     const about = (check: string) => ({ id: `host/${id}/${check}`, kind: 'host', severity: 'warning', node: id }) as const
     const load = facts.load(id)
     for (const check of Object.keys(hostMeasures) as (keyof typeof hostMeasures)[]) {
@@ -130,7 +131,8 @@ export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): 
         ...about('datagrams'),
         title: `Datagrams are blocked at ${name}`,
         detail: 'failures are detected a little later',
-        remedy: `open UDP port ${address.slice(address.lastIndexOf(':') + 1)} there, as TCP is`,
+        remedy: facts.dialOf(id)?.fault === undefined ? `open UDP port ${portsOf([node])} there` : closedRemedy([node]),
+        causes: [`dial/${id}`],
       }
     const last = facts.view.hostCheck(id)
     if (last === undefined) continue

@@ -7,6 +7,7 @@ import { type Answer, askNode, closed, type End, type Ending, headOf, recovered,
 import type { Facts, Found, ProblemId, Topic } from './facts.js'
 import { type Dated, dated } from './list.js'
 import { endOfBlobs, endOfCertificate, endOfCopies, endOfVolume } from './of-data.js'
+import { endOfDial } from './of-dials.js'
 import { endOfFiller, endOfQuota } from './of-disks.js'
 import { endOfDuty } from './of-duties.js'
 import { endOfHost, endOfReleases } from './of-nodes.js'
@@ -23,6 +24,7 @@ const endings: Record<Topic, Ending> = {
   purge: () => recovered,
   node: (facts, id) => askNode(facts, id, () => recovered),
   host: endOfHost,
+  dial: endOfDial,
   ports: endOfPorts,
   releases: endOfReleases,
   tasks: endOfTasks,

@@ -16,6 +16,7 @@ export function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = 
     lastRequestsOf: () => undefined,
     workersOf: () => undefined,
     certificates: [],
+    dialOf: () => undefined,
     webhookFailure: undefined,
     ...more,
   }
