@@ -83,6 +83,6 @@ t.test(
         : undefined
     })
     t.match(mixed.releases, { state: 'watch', text: /^0.1.0 on w1, \d.*on m1$/ })
-    t.match(mixed.certificates, { text: /^the first ends in/ })
+    t.match(mixed.certificates, { state: 'watch', unknown: true, text: 'not known of w1' })
   },
 )
