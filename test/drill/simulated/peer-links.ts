@@ -5,7 +5,7 @@ import type { AgentLink } from '../../../lib/agent/agent.js'
 import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
-import { type DialAnswer, type DialRequest, dialAnswerMs, dialMs } from '../../../lib/contract/peers/dials.js'
+import { type DialAnswer, type DialRequest, dialMs } from '../../../lib/contract/peers/dials.js'
 import type { SessionApi } from '../../../lib/contract/peers/session.js'
 import type { ManagerOptions } from '../../../lib/manager/index.js'
 import type { LinkEvent, LinkPool } from '../../../lib/overlay/transport/index.js'
@@ -108,12 +108,18 @@ export class PeerLinks implements Socket<Far> {
 
   async #answerDial(request: DialRequest): Promise<DialAnswer> {
     const { node, targets, dials } = request
-    if (node !== this.node)
-      return await this.#to(node).call(({ links }) => links.#answerDial(request), { deadlineMs: dialAnswerMs })
+    if (node !== this.node) return await this.#linked(node).#answerDial(request)
     if (dials !== undefined) this.owner?.manager.survey.adopt(dials)
     const findings = targets.map(({ address }) => this.#network.dial(this.host, address.replace(/:.*/, '')))
     if (findings.includes('silent')) await pause(this.clock, dialMs)
     return findings.map((finding) => (finding === 'accepting' ? {} : { fault: finding }))
+  }
+
+  /** The survey's calls take no time. A message would draw a random delay, and so change the story of every recorded seed. */
+  #linked(node: string): PeerLinks {
+    const far = this.#network.sockets.find((each) => each.node === node && this.#network.reaches(this.host, each.host))
+    if (far?.owner === undefined || !this.links.has(node)) throw unreachable(node)
+    return far.owner.links
   }
 
   #pool(): LinkPool {
@@ -136,8 +142,10 @@ export class PeerLinks implements Socket<Far> {
         })
         return this.links.has(node)
       },
-      call: async (node: string, method: string, request: DialRequest, o: object) =>
-        await this.#to(node).call(async ({ links }) => (method === 'agent.dial' ? await links.#answerDial(request) : []), o),
+      call: async (node: string, method: string, request: DialRequest) => {
+        const far = this.#linked(node)
+        return method === 'agent.dial' ? await far.#answerDial(request) : []
+      },
       callBulk: async (node: string, _method: string, { from, piece }: { from: number; piece: Uint8Array }, o: object) =>
         await this.#to(node).call(({ manager }) => manager.raft.receiveSnapshotPiece(from, piece), o),
     }
