@@ -6,7 +6,13 @@ import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { type Logger, silentLogger } from '../base/logger.js'
 import type { Random } from '../base/random.js'
 import type { LogRequest, NodeLine } from '../contract/logs.js'
-import { helloReportsMax, type ManagerAddress, type SessionApi, type TaskReport } from '../contract/peers/session.js'
+import {
+  type AssignedTask,
+  helloReportsMax,
+  type ManagerAddress,
+  type SessionApi,
+  type TaskReport,
+} from '../contract/peers/session.js'
 import type { DriverHost, LogOptions, RuntimeDriver, UnitLogLine } from '../drivers/driver.js'
 import { DriverRegistry } from '../drivers/registry.js'
 import type { TaskBlobs } from '../drivers/task-blobs.js'
@@ -239,6 +245,11 @@ export class Agent implements AsyncDisposable {
   /** Lines of a task of this node. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
   logs(task: string, options: LogOptions = {}): AsyncIterable<UnitLogLine> {
     return taskLogs(this.#worker, task, options)
+  }
+
+  /** The tasks by which this node knows the names of its logs. */
+  loggedTasks(): readonly AssignedTask[] {
+    return this.#logs?.tasks() ?? []
   }
 
   /** The lines that this node has of a service, also of tasks that are gone. */

@@ -3,7 +3,7 @@ import { withoutUndefined } from '../base/filled.js'
 import type { Call, WaitingCall } from '../contract/call.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
 import type { ControlCaller, Params, Result, Verb } from '../contract/control.js'
-import type { LogRequest } from '../contract/logs.js'
+import { fromAnyRelease, type LogRequest } from '../contract/logs.js'
 import { readParams } from '../contract/read-params.js'
 import type { ServiceLogOptions } from '../contract/services.js'
 import type { Goal } from '../contract/watch.js'
@@ -64,13 +64,16 @@ export function callsOver(caller: ControlCaller, clock: Clock, warnings: OptionW
         'streams',
         'grep',
         'ignoreCase',
+        'head',
+        'traces',
+        'coverage',
         'until',
         'signal',
         ...(which.service === undefined ? [] : ['access']),
       ],
       sharedOptions,
     )
-    return caller.stream('logs', readParams('logs', logRequest(which, o), name), o?.signal)
+    return fromAnyRelease(readParams('logs', logRequest(which, o), name), (request) => caller.stream('logs', request, o?.signal))
   }
   return { caller, clock, warnings, checkWait, call, done, logs }
 }
@@ -96,6 +99,9 @@ function logRequest(which: Pick<LogRequest, 'service' | 'task'>, o: ServiceLogOp
     ...(o.until && { untilMs: o.until.getTime() }),
     ...(o.grep !== undefined && { grep: o.grep }),
     ...(o.ignoreCase && { ignoreCase: o.ignoreCase }),
+    ...(o.head !== undefined && { head: o.head }),
+    ...(o.traces && { traces: o.traces }),
+    ...(o.coverage && { coverage: o.coverage }),
     ...(o.streams && { streams: o.streams }),
   }
 }

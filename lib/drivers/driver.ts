@@ -111,6 +111,8 @@ export interface Unit {
   logs(options: LogOptions): AsyncIterable<UnitLogLine>
   /** Hands all output to the sink as it is written, so that the node need not read `logs` to keep it. @internal */
   copyOutput?(sink: RecordSink): void
+  /** What the task has written since the last line break of each stream. @internal */
+  unfinishedLines?(): readonly UnitLogLine[]
   /** Runs a command in the running task's environment. Resolves with the exit code after all output; rejects on abort. */
   exec?(command: readonly string[], options: ExecOptions): Promise<number>
   /** Measures what the running task uses. */

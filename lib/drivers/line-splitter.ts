@@ -32,6 +32,11 @@ export class LineSplitter {
     return lines
   }
 
+  /** The bytes that wait for the end of their line. */
+  get rest(): Uint8Array {
+    return this.#rest
+  }
+
   /** The unfinished last line, if there is one, as a whole line. */
   end(): Uint8Array[] {
     const rest = this.#rest

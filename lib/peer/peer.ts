@@ -28,6 +28,7 @@ import { datagramMetrics } from './membership/datagrams.js'
 import { isRefusedByManagers } from './membership/refused-by-managers.js'
 import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from './options.js'
 import { type Part, Parts, startFailure } from './parts.js'
+import { withOwnLogs } from './rpc/own-logs.js'
 import { raftMetricsOf } from './status/raft-metrics.js'
 import { workerStatus } from './status/worker-status.js'
 import { whenDeserted } from './stopping/cluster-stop.js'
@@ -139,7 +140,9 @@ class RunningPeer extends ClusterMembers implements Peer {
     super(() => this.#app)
     this.#state = new PeerState(network, options)
     const [clock, random, stopping, choice] = [this.#state.clock, systemRandom, this.#state.stopping.signal, this.#choice]
-    const relay = new LinkCaller({ clock, random, stopping, choice })
+    const linked = new LinkCaller({ clock, random, stopping, choice })
+    const self = () => ({ id: this.id, name: this.name })
+    const relay = withOwnLogs({ clock, relay: linked, choice, stopping, self, agent: () => this.#state.agent })
     const own = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
     this.#gate = new Gate({ server: () => this.#state.manager?.control, relay, own })
     this.#caller = this.#gate.callerAs(() => ({ node: this.id, role: this.#state.usableManager ? 'manager' : this.role }))

@@ -11,7 +11,7 @@ import { type SegmentStore, segmentsInMemory, segmentsOnDisk } from '../../lib/a
 import type { LineSource } from '../../lib/agent/kept-logs/unkept-lines.js'
 import type { Clock } from '../../lib/base/clock.js'
 import { silentLogger } from '../../lib/base/logger.js'
-import { NewestLines, searchLimit } from '../../lib/contract/log-search.js'
+import { BoundedLines, searchLimit } from '../../lib/contract/log-search.js'
 import type { LogRequest, NodeLine } from '../../lib/contract/logs.js'
 import type { AssignedTask } from '../../lib/contract/peers/session.js'
 import type { UnitLogLine } from '../../lib/drivers/driver.js'
@@ -62,7 +62,7 @@ function nodeOn(store: SegmentStore, { bytesMax = 100 * mib, nowMs = startMs + 1
     const found: NodeLine[] = []
     for await (const line of searchKept(collector, service, { follow: false, ...request }, new AbortController().signal))
       found.push(line)
-    return found.slice(1)
+    return found.filter(({ mark }) => mark !== 'begin')
   }
   const texts = async (request?: Partial<LogRequest>, service?: string) =>
     (await ask(request, service)).map(({ mark, text }) => mark ?? text)
@@ -261,7 +261,7 @@ t.test('the newest lines are those that sorting all lines gives', async (t) => {
   const times = fc.array(fc.nat(50), { maxLength: 400, size: 'max' })
   const property = fc.property(times, fc.nat(30), fc.nat(30), (times, lines, tail) => {
     const all = times.map((atMs, n) => lineOf(`${n}`, atMs))
-    const newest = new NewestLines({ lines, chars: Infinity }, tail)
+    const newest = new BoundedLines({ lines, chars: Infinity }, tail)
     for (const line of all) newest.add(line)
     const expected = all.toSorted((a, b) => +a.at - +b.at).slice(Math.max(0, all.length - Math.min(lines, tail)))
     const { lines: found, isCut } = newest.result()

@@ -28,6 +28,8 @@ interface Share {
   readonly segments: Map<string, Segment[]>
   usedBytes: number
   lastNumber: number
+  /** No deleted line is newer than this. */
+  deletedMs: number
   /** The records that wait to be written, by task. */
   waiting: Map<string, Uint8Array[]>
   waitingBytes: number
@@ -69,6 +71,7 @@ export class LogArchive {
   open(): void {
     void this.#inTurn(async () => {
       for (const segment of (await this.options.store.list()).sort((a, b) => a.number - b.number)) this.#enter(segment)
+      for (const share of this.#shares.values()) share.deletedMs = deletedEarlierMs(share)
       await this.#sweep()
     })
     this.#cancelSweep = this.options.clock.every(sweepMs, () => void this.#inTurn(() => this.#sweep()))
@@ -119,6 +122,11 @@ export class LogArchive {
   /** A service's segments by task, oldest first. They change while lines are written. */
   segmentsOf(service: string): ReadonlyMap<string, readonly Segment[]> {
     return this.#shares.get(service)?.segments ?? new Map()
+  }
+
+  /** The time up to which lines of the service were deleted, or 0. */
+  deletedMs(service: string): number {
+    return this.#shares.get(service)?.deletedMs ?? 0
   }
 
   /** Puts a notice of missing lines before the task's next records. */
@@ -192,7 +200,7 @@ export class LogArchive {
     for (const [service, share] of this.#shares) {
       for (const segment of [...share.segments.values()].flat()) if (segment.lastMs < oldMs) await this.#drop(segment)
       while (share.usedBytes > bytesMax) await this.#dropOldest(share)
-      if (share.segments.size === 0 && share.waiting.size === 0) this.#shares.delete(service)
+      if (share.segments.size === 0 && share.waiting.size === 0 && share.deletedMs < oldMs) this.#shares.delete(service)
     }
     if (this.#usedBytes > 0) await this.#makeRoom(0)
   }
@@ -203,7 +211,9 @@ export class LogArchive {
   }
 
   async #drop(segment: Segment): Promise<void> {
-    const { segments } = this.#shareOf(segment.service)
+    const share = this.#shareOf(segment.service)
+    const { segments } = share
+    if (segment.sizeBytes > 0) share.deletedMs = Math.max(share.deletedMs, segment.lastMs)
     const others = segments.get(segment.task)?.filter((each) => each !== segment) ?? []
     if (others.length === 0) segments.delete(segment.task)
     else segments.set(segment.task, others)
@@ -233,6 +243,7 @@ export class LogArchive {
       segments: new Map(),
       usedBytes: 0,
       lastNumber: 0,
+      deletedMs: 0,
       waiting: new Map(),
       waitingBytes: 0,
       lost: new Set<string>(),
@@ -248,6 +259,12 @@ export class LogArchive {
     this.#warnedAtMs = clock.now()
     logger.warn({ service, why }, 'lines of tasks are not kept')
   }
+}
+
+/** A missing number shows that an earlier process has deleted a segment. That segment ended before all that are left. */
+function deletedEarlierMs({ segments, lastNumber }: Share): number {
+  const left = [...segments.values()].flat()
+  return left.length < lastNumber ? left.reduce((ms, { lastMs }) => Math.min(ms, lastMs), Infinity) : 0
 }
 
 /** The end of the first whole line that reaches `roomBytes`. */

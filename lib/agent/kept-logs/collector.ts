@@ -22,6 +22,7 @@ export interface ListedTask {
   readonly source: LineSource
   /** The unit has `copyOutput`. */
   isHandedOver?: true
+  unit?: Pick<Unit, 'unfinishedLines'>
 }
 
 interface Entry extends ListedTask {
@@ -50,6 +51,10 @@ export class LogCollector {
     this.archive = archive
   }
 
+  tasks(): readonly AssignedTask[] {
+    return Array.from(this.#entries.values(), ({ task }) => task)
+  }
+
   tasksOf(service: string): readonly ListedTask[] {
     return [...this.#entries.values()].filter(({ task }) => task.service === service)
   }
@@ -63,6 +68,7 @@ export class LogCollector {
     const entry = this.#entries.get(id)
     if (entry === undefined || unit.copyOutput === undefined) return
     entry.isHandedOver = true
+    entry.unit = unit
     unit.copyOutput((records) => this.archive.add(entry.task.service, id, records))
   }
 

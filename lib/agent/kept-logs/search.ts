@@ -1,16 +1,16 @@
-/** A node's answer about the lines that it has of a service. It reads the newest segments first, and stops when it has enough. */
+/** A node's answer about the lines that it has of a service. It reads from the wanted end, and stops when it has enough. */
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
 import {
+  BoundedLines,
   isSearch,
   LineMatcher,
   type LogFilter,
   type LogLimit,
   linesPerTurn,
   matching,
-  NewestLines,
-  searchLimit,
+  searchAnswer,
   textTest,
 } from '../../contract/log-search.js'
 import type { LogRequest, NodeLine } from '../../contract/logs.js'
@@ -28,9 +28,10 @@ interface TaskLog {
   readonly source: LineSource | undefined
   /** The archive is known to have the task's newest lines. */
   readonly isCurrent: boolean
+  readonly unfinished: readonly UnitLogLine[]
 }
 
-type Found = NewestLines<UnitLogLine & { readonly task: string }>
+type Found = BoundedLines<NodeLine>
 
 /** Outside a search, this much is read of each listed task, and of all other tasks together. */
 const readLimit: LogLimit = { lines: 200_000, chars: 48 * 1024 * 1024 }
@@ -57,7 +58,7 @@ export async function* searchKept(
   const groups = isSearch(request) ? [logs] : [...listed.map((log) => [log]), logs.filter(({ source }) => source === undefined)]
   const filter = request.follow ? { ...request, untilMs: beganMs - 1 } : request
   for (const group of groups) {
-    const found: Found = new NewestLines(isSearch(request) ? searchLimit : readLimit, request.tail)
+    const found: Found = isSearch(request) ? searchAnswer(request) : new BoundedLines(readLimit, request.tail)
     const late = new AbortController()
     const cancel = clock.after(scanMs, () => late.abort())
     const abort = (): void => late.abort()
@@ -77,6 +78,7 @@ export async function* searchKept(
     if (late.signal.aborted) yield marked('late')
     else if (isCut) yield marked('full')
   }
+  yield { ...marked('begin'), agedMs: beganMs - archive.options.keepMs, deletedMs: archive.deletedMs(service) }
 }
 
 function logsOf(collector: LogCollector, service: string, { slot, generation }: LogRequest['kept'] & object): readonly TaskLog[] {
@@ -88,9 +90,10 @@ function logsOf(collector: LogCollector, service: string, { slot, generation }: 
       return (slot === undefined || parts?.slot === slot) && (generation === undefined || parts?.generation === generation)
     })
     .map((task) => {
-      const { source, isHandedOver = false } = sources.get(task) ?? {}
+      const { source, unit, isHandedOver = false } = sources.get(task) ?? {}
       const extents = extentsOf(segments.get(task))
-      return { task, extents, source, isCurrent: isHandedOver && extents.length > 0 && !collector.archive.hasLost(service, task) }
+      const isCurrent = isHandedOver && extents.length > 0 && !collector.archive.hasLost(service, task)
+      return { task, extents, source, isCurrent, unfinished: unit?.unfinishedLines?.() ?? [] }
     })
 }
 
@@ -112,10 +115,14 @@ async function scan(archive: LogArchive, logs: readonly TaskLog[], filter: LogRe
   for (const { task, extents, source, isCurrent } of logs)
     if (source && !isCurrent && !signal.aborted)
       await take(task, linesAfter(archive, extents, source, newest), Number.MAX_SAFE_INTEGER)
+  // A reader that follows gets such a line when it ends.
+  for (const { task, unfinished } of isSearch(filter) && !filter.follow ? logs : [])
+    for (const line of unfinished.flatMap((each) => new LineMatcher(filter).push(each)))
+      found.add({ ...line, task, unfinished: true }, Number.MAX_SAFE_INTEGER)
   await scanSegments(archive, logs, filter, found, signal)
   for (const { task, extents, source } of logs) {
     const firstMs = extents[0]?.segment.firstMs ?? -Infinity
-    if (source && !signal.aborted && firstMs > Math.max(found.floorMs, filter.sinceMs ?? -Infinity))
+    if (source && !signal.aborted && firstMs > (filter.sinceMs ?? -Infinity) && found.wants(-Infinity, firstMs - 1))
       await take(task, linesBefore(firstMs, source({ signal })), 0)
   }
 }
@@ -125,13 +132,13 @@ async function scanSegments(archive: LogArchive, logs: readonly TaskLog[], filte
   const { sinceMs = -Infinity, untilMs = Infinity } = filter
   // A segment is deleted only when its newest line is too old.
   const ofGone = { ...filter, sinceMs: Math.max(sinceMs, clock.wallMs() - keepMs) }
-  const test = textTest(filter)
-  const newestFirst = logs
+  const test = textTest(filter, 'lines')
+  const inOrder = logs
     .flatMap(({ extents, source }) => extents.map((extent) => ({ ...extent, lastMs: extent.segment.lastMs, source })))
-    .sort((a, b) => b.lastMs - a.lastMs)
-  for (const { segment, sizeBytes, lastMs, source } of newestFirst) {
-    if (signal.aborted || lastMs < Math.max(sinceMs, found.floorMs)) return
-    if (segment.firstMs > untilMs) continue
+    .sort((a, b) => (found.sign === 1 ? b.lastMs - a.lastMs : a.segment.firstMs - b.segment.firstMs))
+  for (const { segment, sizeBytes, lastMs, source } of inOrder) {
+    if (signal.aborted || !found.wants(segment.firstMs, lastMs)) return
+    if (lastMs < sinceMs || segment.firstMs > untilMs) continue
     const records = await archive.read(segment, sizeBytes)
     // A filter would hide the notice of lost lines, among which may be the wanted one.
     if ((filter.grep || filter.streams) && records.includes(missingText))

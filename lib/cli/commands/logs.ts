@@ -13,6 +13,9 @@ type LogOptions = NonNullable<Parameters<Services['logs']>[1]>
 export interface LogFlags {
   readonly follow?: boolean
   readonly tail?: number
+  readonly head?: number
+  readonly traces?: boolean
+  readonly coverage?: boolean
   readonly since?: string
   readonly until?: string
   readonly grep?: string
@@ -26,21 +29,30 @@ export function addLogOptions(command: Command): Command {
   return command
     .option('-f, --follow', 'go on with new lines until interrupted')
     .option('-n, --tail <n>', 'only the last n lines of each task; in a search, of all tasks', count)
+    .option('--head <n>', 'only the first n lines of all tasks', count)
     .option('--since <when>', 'only lines since, as 10m or 2026-01-31T12:00:00Z')
     .addOption(new Option('--until <when>', 'only lines up to then').conflicts('follow'))
     .option('--grep <text>', 'only lines that contain this text; no regular expression')
     .option('-i, --ignore-case', 'with --grep: match upper and lower case alike')
+    .option('--traces', 'with --grep: the whole stack trace of each match')
+    .option('--coverage', 'say all that the answer leaves out, also in JSON or with --tail in a pipe')
     .addOption(new Option('--stream <name>', 'only lines of this stream').choices(['stdout', 'stderr']))
     .option('-t, --timestamps', 'begin each line with its time')
 }
 
 /** The flags as the API wants them. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function logOptions(session: Session, flags: LogFlags): LogOptions {
-  const { follow = false, until, grep, ignoreCase, stream } = flags
+  const { follow = false, until, grep, ignoreCase, stream, head, traces } = flags
+  // A script that asks for a number of lines, or for JSON, may count what it gets.
+  const isForPeople =
+    session.output.options.format === 'table' && (session.world.stderr.isTTY || (flags.tail ?? head) === undefined)
   return {
     signal: session.signal,
     follow,
     ...tailOf(flags),
+    ...(head !== undefined && { head }),
+    ...(traces && { traces }),
+    ...((flags.coverage || isForPeople) && { coverage: true }),
     ...sinceOf(flags, session),
     ...(until !== undefined && { until: instantOf('until', until, session) }),
     ...(grep !== undefined && { grep }),
@@ -57,7 +69,7 @@ export async function printLogs(
   session: Session,
   flags: LogFlags,
   lines: AsyncIterable<LogLine>,
-  nameOf: (task: string) => string,
+  nameOf: (task: string) => string | Promise<string>,
 ): Promise<ExitCode> {
   const { output, signal, world } = session
   const isForPeople = output.options.format === 'table'
@@ -74,7 +86,7 @@ export async function printLogs(
       // A pipe or a file must also get the requests that failed.
       const shown: LogLine = flags.access === true ? { ...line, stream: 'stdout' } : line
       if (isForPeople && line.notice !== undefined) printer.print('', line)
-      else if (isForPeople) printer.print(`${time}${nameOf(line.task)}@${line.node} | `, shown)
+      else if (isForPeople) printer.print(`${time}${await nameOf(line.task)}@${line.node} | `, shown)
       else output.line(line, '')
       // Respect backpressure: a pager such as `less` may stop reading for a long time.
       await abortable(output.ready(), signal, 'logs')

@@ -230,10 +230,14 @@ async function remove(session: Session, refs: readonly string[], { detach = fals
 async function logs(session: Session, ref: string, flags: LogFlags & { readonly access?: true }): Promise<ExitCode> {
   const options = { ...logOptions(session, flags), ...(flags.access && { access: true }) }
   const { services } = await session.cluster()
-  const { id, name } = await services.get(ref, session.call)
-  const nameOf = (task: string): string => {
+  let name: string | undefined
+  const nameOf = async (task: string): Promise<string> => {
     const parts = parseTaskId(task)
-    return parts === undefined ? task || name : `${name}.${parts.slot}`
+    if (parts === undefined) return task || (name ?? ref)
+    // Only an id needs a look-up. Logs can be read without a leader, so it must not wait for one.
+    const lookUp = () => services.get(ref, { ...session.call, deadlineMs: 1_000 }).catch(() => undefined)
+    name ??= (parts.service.startsWith(ref) ? (await lookUp())?.name : undefined) ?? ref
+    return `${name}.${parts.slot}`
   }
-  return printLogs(session, flags, services.logs(id, options), nameOf)
+  return printLogs(session, flags, services.logs(ref, options), nameOf)
 }

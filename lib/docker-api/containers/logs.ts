@@ -87,7 +87,9 @@ function answer({ signal, minor }: ApiRequest, { ask, lines, isRaw, detailsOf }:
   async function* chunks(): AsyncGenerator<Uint8Array> {
     try {
       for await (const line of lines) {
-        const details = ask.until !== undefined && line.at > ask.until ? undefined : await detailsOf(line)
+        // Docker says nothing of the lines that it has rotated away.
+        const isLeftOut = line.notice === 'deleted' || (ask.until !== undefined && line.at > ask.until)
+        const details = isLeftOut ? undefined : await detailsOf(line)
         if (details !== undefined) yield lineBytes(line, ask, details, isRaw)
       }
     } catch (error) {

@@ -46,6 +46,7 @@ export const settleMs = 2_000
 export class ProcessUnit implements Unit {
   readonly #command: ReadyCommand
   readonly #env: Readonly<Record<string, string>>
+  readonly #rests = new Map<UnitLogLine['stream'], { readonly at: Date; readonly rest: Uint8Array }>()
   readonly #log: LogBook
   readonly #host: UnitHost
   readonly #ended = deferred<UnitEnd>()
@@ -135,6 +136,12 @@ export class ProcessUnit implements Unit {
 
   copyOutput(sink: RecordSink): void {
     this.#log.copy = sink
+  }
+
+  unfinishedLines(): readonly UnitLogLine[] {
+    return [...this.#rests].flatMap(([stream, { at, rest }]) =>
+      rest.length > 0 ? { stream, at, text: Buffer.from(rest).toString() } : [],
+    )
   }
 
   async exec(command: readonly string[], options: ExecOptions): Promise<number> {
@@ -230,7 +237,9 @@ export class ProcessUnit implements Unit {
     let windowBytes = 0
     try {
       for await (const chunk of source as AsyncIterable<Uint8Array>) {
-        await this.#log.append(stream, splitter.push(chunk))
+        const [at, lines] = [new Date(), splitter.push(chunk)]
+        this.#rests.set(stream, { at, rest: splitter.rest })
+        await this.#log.append(stream, lines, at)
         windowBytes += chunk.length
         if (windowBytes < pace.bytes) continue
         const leftMs = windowAtMs + pace.perMs - performance.now()
@@ -241,6 +250,7 @@ export class ProcessUnit implements Unit {
     } catch {
       // The pipe was destroyed when the task ended. Keep what was read.
     }
+    this.#rests.delete(stream)
     await this.#log.append(stream, splitter.end())
   }
 

@@ -5,7 +5,7 @@ import { pause } from '../../base/pause.js'
 import { LogPosition } from '../../contract/log-position.js'
 import { isSearch, searchLimit, sizeOf } from '../../contract/log-search.js'
 import type { LogLine, LogRequest } from '../../contract/logs.js'
-import { Channel, cutLine, noticeLine, retryMs, sorted, waitingCharsMax } from './merge-logs.js'
+import { Channel, cutLine, noticeLine, retryMs, sorted, tailedLine, waitingCharsMax, withSpareLine } from './merge-logs.js'
 import type { ControlWorld } from './world.js'
 
 /** Without `follow`, the lines are sorted by time. With `follow`, nodes that join or return are included. */
@@ -19,9 +19,10 @@ export async function* accessLogs(
   const stopped = AbortSignal.any([stop.signal, ...(signal ? [signal] : [])])
   setMaxListeners(0, stopped) // each node adds a listener
   const lines = new Channel<LogLine>(waitingCharsMax, sizeOf)
+  const asked = request.follow ? request : withSpareLine(request)
   const pumps = new Map<string, Promise<void>>()
   const pump = async (id: string, node: string): Promise<void> => {
-    const position = new LogPosition(request)
+    const position = new LogPosition(asked)
     let isReported = false
     do {
       try {
@@ -51,11 +52,12 @@ export async function* accessLogs(
     openNew()
     if (request.follow) return yield* lines
     void Promise.all(pumps.values()).then(() => lines.end())
-    const all = await sorted(lines, request.tail, ({ node }) => node)
+    const all = await sorted(lines, asked.tail, ({ node }) => node)
     const wanted = Math.min(all.length, request.tail ?? all.length)
     const given = isSearch(request) ? Math.min(wanted, searchLimit.lines) : wanted
     yield* all.slice(all.length - given)
-    if (given < wanted) yield cutLine()
+    if (given < wanted) yield cutLine(request)
+    else if (request.coverage && wanted < all.length) yield tailedLine(request)
   } finally {
     unsubscribe()
     stop.abort()

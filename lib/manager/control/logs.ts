@@ -6,13 +6,12 @@ import { isSearch } from '../../contract/log-search.js'
 import type { LogLine } from '../../contract/logs.js'
 import { levelOf } from '../../model/level.js'
 import type { Sight } from '../../model/namespace.js'
-import { invalidOption } from '../../model/options.js'
 import { parseTaskId } from '../../model/task.js'
 import { findService, findTask } from '../../store/index.js'
 import { within } from '../../store/within.js'
 import { accessLogs } from './access-logs.js'
 import type { StreamContext } from './handlers.js'
-import { keptLogs, type LogScope } from './kept-logs.js'
+import { keptLogs, type LogScope, refuseConflicts } from './kept-logs.js'
 import { mergeLogs } from './merge-logs.js'
 import { presentMode } from './present-mode.js'
 import type { ControlWorld } from './world.js'
@@ -23,12 +22,15 @@ export async function* logs(world: ControlWorld, asked: Params<'logs'>, context:
   const { signal } = context
   const { store, clock, agentLogs: open } = world
   const isKept = levelOf(store.view().cluster) >= 5
+  if (request.head !== undefined && levelOf(store.view().cluster) < 6) {
+    const words = 'reading logs forward (head) needs cluster level 6; see skein level show'
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
+  }
   if (!isKept && (request.access || isSearch(request))) {
     const words = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} cluster level 5; see skein level show`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level' })
   }
-  if (request.follow && request.untilMs !== undefined)
-    throw invalidOption('until', 'it does not go with follow; leave one of them out', new Date(request.untilMs))
+  refuseConflicts(request)
   if (request.access) {
     const { id } = findService(within(store.view(), context), request.service ?? '')
     return yield* accessLogs(world, id, request, signal)
@@ -41,7 +43,7 @@ export async function* logs(world: ControlWorld, asked: Params<'logs'>, context:
     if (gone === undefined) throw error
     let isKnown = isSearch(request)
     for await (const line of keptLogs(world, gone, { ...request, follow: false }, signal)) {
-      isKnown = true
+      isKnown ||= line.notice === undefined || request.sinceMs !== undefined || request.streams !== undefined
       yield line
     }
     if (isKnown) return
@@ -58,16 +60,17 @@ export async function* logs(world: ControlWorld, asked: Params<'logs'>, context:
 /** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */
 function scopeOf({ store }: ControlWorld, request: Params<'logs'>, sight: Sight): LogScope {
   if (request.service !== undefined) {
-    const { id } = findService(within(store.view(), sight), request.service)
-    return { service: id, kept: {}, tasks: () => [...store.view().tasksOfService(id)] }
+    const { id, createdAtMs } = findService(within(store.view(), sight), request.service)
+    return { service: id, createdAtMs, kept: {}, tasks: () => [...store.view().tasksOfService(id)] }
   }
   if (request.task === undefined)
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'logs: name a service or a task', { option: 'service' })
-  const { service, slot, generation, handle } = findTask(within(store.view(), sight), request.task)
+  const { service, slot, generation, handle, createdAtMs } = findTask(within(store.view(), sight), request.task)
   // A name like web.1 follows the slot; an id is that one attempt.
   const isAttempt = parseTaskId(request.task) !== undefined
   return {
     service,
+    createdAtMs: isAttempt ? createdAtMs : store.view().service(service)?.createdAtMs,
     kept: isAttempt ? { slot, generation } : { slot },
     tasks: () =>
       [...store.view().tasksOfService(service)].filter((task) => (isAttempt ? task.handle === handle : task.slot === slot)),
@@ -81,5 +84,5 @@ function goneScopeOf({ store }: ControlWorld, ref: string | undefined, sight: Si
   const [, name = '', slot] = /^(.+)\.(\d{1,9})$/.exec(ref ?? '') ?? []
   const service = attempt ? view.service(attempt.service) : (view.serviceByName(name) ?? view.service(name))
   const kept = attempt ? { slot: attempt.slot, generation: attempt.generation } : { slot: Number(slot) }
-  return service && { service: service.id, kept, tasks: () => [] }
+  return service && { service: service.id, createdAtMs: service.createdAtMs, kept, tasks: () => [] }
 }

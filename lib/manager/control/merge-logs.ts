@@ -153,8 +153,24 @@ export function noticeLine(notice: LogLine['notice'] & string, node: string, wor
   return { stream: 'stderr', at: new Date(), text: `[skein] ${words}`, task: '', node, notice }
 }
 
-export function cutLine(): LogLine {
-  return noticeLine('cut', '', 'the answer was cut to its newest lines; --until shows earlier ones')
+export function cutLine({ head }: LogRequest): LogLine {
+  const words = head === undefined ? 'newest lines; --until shows earlier' : 'oldest lines; --since shows later'
+  return noticeLine('cut', '', `the answer was cut to its ${words} ones`)
+}
+
+export function tailedLine({ head, tail }: LogRequest): LogLine {
+  return noticeLine(
+    'tailed',
+    '',
+    head === undefined ? `--tail ${tail} left out earlier lines` : `--head ${head} left out later lines`,
+  )
+}
+
+/** The request for the nodes. With `coverage`, one line more than the reader wants shows whether there are more. */
+export function withSpareLine({ coverage, ...request }: LogRequest): LogRequest {
+  const { head, tail } = request
+  const more = (count: number): number => Math.min(count + 1, Number.MAX_SAFE_INTEGER)
+  return coverage ? { ...request, ...(head ? { head: more(head) } : {}), ...(tail ? { tail: more(tail) } : {}) } : request
 }
 
 /** A bounded queue with several writers and one reader. Writers wait while the queue is full. */

@@ -1,6 +1,6 @@
 import type { Agent } from '../../agent/index.js'
 import { SkeinError } from '../../base/errors.js'
-import { isSearch, matching, NewestLines, searchLimit } from '../../contract/log-search.js'
+import { BoundedLines, isSearch, matching, searchLimit } from '../../contract/log-search.js'
 import type { LogRequest, NodeLine } from '../../contract/logs.js'
 import type { LogOptions, UnitLogLine } from '../../drivers/driver.js'
 import type { Ingress } from '../../ingress/index.js'
@@ -41,7 +41,7 @@ async function* searched(
   request: LogRequest,
 ): AsyncGenerator<UnitLogLine> {
   const now = new Date()
-  const found = new NewestLines({ ...searchLimit, lines: searchLimit.lines + 1 }, tail)
+  const found = new BoundedLines({ ...searchLimit, lines: searchLimit.lines + 1 }, tail)
   const filter = request.follow ? { ...request, untilMs: now.getTime() - 1 } : request
   for await (const line of matching(read({ ...options, follow: false }), filter)) found.add(line)
   yield* found.result().lines

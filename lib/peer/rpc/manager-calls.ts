@@ -6,6 +6,7 @@ import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import { methodOf } from '../../contract/authorize.js'
 import { callEnvelope, channelOf, streamEnvelope } from '../../contract/envelope.js'
+import { fromAnyRelease } from '../../contract/logs.js'
 import type { RuntimeDriver } from '../../drivers/driver.js'
 import type { Ingress } from '../../ingress/index.js'
 import type { ManagerOptions } from '../../manager/index.js'
@@ -17,12 +18,16 @@ type Calls = Pick<ManagerOptions, 'remoteLogs' | 'forward' | 'forwardStream'>
 const linkWithinMs = 1_500
 /** A line has at most six fields. */
 const lineValuesMax = 32
+const timeMs = v.pipe(v.number(), v.maxValue(8.64e15))
 const lineSchema = v.object({
   stream: v.picklist(['stdout', 'stderr']),
   at: v.date(),
   text: v.pipe(v.string(), v.maxLength(1024 * 1024)),
   bytes: v.exactOptional(v.pipe(v.instance(Uint8Array), v.maxLength(1024 * 1024))),
   continues: v.exactOptional(v.literal(true)),
+  unfinished: v.exactOptional(v.literal(true)),
+  agedMs: v.exactOptional(timeMs),
+  deletedMs: v.exactOptional(timeMs),
   task: v.exactOptional(v.pipe(v.string(), v.maxLength(64))),
   mark: v.exactOptional(v.picklist(['begin', 'full', 'late'])),
 })
@@ -31,7 +36,8 @@ export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | '
   return {
     async *remoteLogs(to, task, request, signal) {
       await linked(pool, clock, to, signal)
-      for await (const line of pool.stream(to, 'agent.logs', { task, request }, { signal, itemValuesMax: lineValuesMax }))
+      const options = { signal, itemValuesMax: lineValuesMax }
+      for await (const line of fromAnyRelease(request, (request) => pool.stream(to, 'agent.logs', { task, request }, options)))
         yield readLogLine(line)
     },
     async forward(to, verb, params, head) {

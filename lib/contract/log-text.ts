@@ -1,0 +1,96 @@
+/** A line of a log as a person reads it. The nodes' search and the dashboard share these rules. Pure. */
+
+/** Control sequences, control strings and other escapes (ECMA-48 §5.3 to §5.6), single controls, and marks that reorder text. */
+const codes =
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it finds
+  /\x1b(?:\[[0-?]*[ -/]*[@-~]|[\]PX^_][^\x07\x1b\n]*(?:\x07|\x1b\\)|[ -/]*[0-~])|[\0-\x08\v\f\x0e-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]|\r$/gm
+
+/** Removes a terminal's codes. No code reaches over a line break, so the text may hold many lines. */
+export function plainText(text: string): string {
+  return text.replace(codes, '').replaceAll('\r', ' ')
+}
+
+export type Field = readonly [name: string, value: string]
+
+export interface JsonLine {
+  readonly level: Field | undefined
+  readonly message: string
+  /** The other fields. Those of an inner object have names such as `err.stack`. */
+  readonly fields: readonly Field[]
+}
+
+/** A longer line stays text, which bounds the work for each line. */
+const jsonCharsMax = 64 * 1024
+const depthMax = 3
+const levelName = /^(?:level|lvl|levelname|severity|loglevel|log\.level|@l)$/i
+const messageName = /^(?:msg|message|@m)$/i
+const stringOrNumber = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g
+
+/** Undefined unless the line is a JSON object with fields. */
+export function jsonLine(text: string): JsonLine | undefined {
+  if (!text.startsWith('{') || text.length > jsonCharsMax) return undefined
+  try {
+    const all = fieldsOf(parseExactly(text), [])
+    const [level, message] = [levelName, messageName].map((form) => all.find(([name]) => form.test(name)))
+    const fields = all.filter((field) => field !== level && field !== message)
+    return all.length === 0 ? undefined : { level, message: message?.[1] ?? '', fields }
+  } catch {
+    return undefined // not JSON, or nested too deeply to print
+  }
+}
+
+/** A 64-bit id would lose its last digits as a number, so it becomes a string. */
+function parseExactly(text: string): object {
+  const value = JSON.parse(text)
+  if (!/\d{16}/.test(text)) return value
+  return JSON.parse(text.replace(stringOrNumber, (token) => (/^-?\d{16}/.test(token) ? `"${token}"` : token)))
+}
+
+function fieldsOf(object: object, above: readonly string[]): Field[] {
+  return Object.entries(object).flatMap(([name, value]): Field[] => {
+    const path = [...above, name]
+    const hasFields = typeof value === 'object' && value !== null && !Array.isArray(value) && Object.keys(value).length > 0
+    if (hasFields && path.length < depthMax) return fieldsOf(value, path)
+    return [[plainText(path.join('.')), plainText(typeof value === 'string' ? value : JSON.stringify(value))]]
+  })
+}
+
+/** The form in which a search finds a JSON line, beside its raw text: `level=error refused order=7`. */
+export function jsonText({ level, message, fields }: JsonLine): string {
+  return [level?.join('='), message, ...fields.map((field) => field.join('='))].join(' ')
+}
+
+/** A program writes a trace at once. These bounds keep indented output from becoming one endless trace. */
+const traceMax = { pauseMs: 1_000, lines: 500, chars: 1024 * 1024 }
+const frame = /^(?:\t| {2}| ---|Caused by:|Stack trace:|stack backtrace:|#\d+ (?:\/|\{main|\[internal)|[}\]]$)/
+const ofPython = /^(?:Traceback \(most recent call last\)|During handling of the above|The above exception was)/
+const ofGo = /^(?:$|goroutine \d+ |created by |\[signal |\S+\(.*\)$)/
+
+/** Finds the stack traces in one stream of one task. */
+export class TraceFinder {
+  #lastMs = -Infinity
+  #lines = 0
+  #chars = 0
+  #state: 'python' | 'raised' | 'go' | undefined
+
+  /** Whether the line belongs to the line before it. Call it for every line, with its plain text. */
+  continues(text: string, atMs: number): boolean {
+    const hasRoom = atMs - this.#lastMs <= traceMax.pauseMs && this.#lines < traceMax.lines && this.#chars < traceMax.chars
+    const start = text.slice(0, 500)
+    const isPart = hasRoom && this.#isPart(start)
+    if (ofPython.test(start)) this.#state = 'python'
+    else if (/^(?:panic: |fatal error: |goroutine \d+ )/.test(start)) this.#state = 'go'
+    else if (!isPart) this.#state = undefined
+    // Python names the exception after its frames, without an indent.
+    else if (this.#state === 'python' && /^\S/.test(start)) this.#state = 'raised'
+    this.#lastMs = atMs
+    this.#lines = isPart ? this.#lines + 1 : 1
+    this.#chars = (isPart ? this.#chars : 0) + text.length
+    return isPart
+  }
+
+  #isPart(text: string): boolean {
+    if (this.#state === 'python' || frame.test(text) || ofPython.test(text)) return true
+    return this.#state === 'go' ? ofGo.test(text) : /^goroutine \d+ /.test(text) || (this.#state === 'raised' && text === '')
+  }
+}

@@ -1,0 +1,115 @@
+/** Answers `logs` on a worker. Without a manager, the worker gives the lines that it holds itself, and says so. */
+import type { Agent } from '../../agent/index.js'
+import type { Clock } from '../../base/clock.js'
+import { SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { isDisconnect } from '../../base/retry.js'
+import type { LinkChoice } from '../../client/connection/link-caller.js'
+import type { StreamHead } from '../../contract/call.js'
+import type { ControlCaller } from '../../contract/control.js'
+import { LogPosition } from '../../contract/log-position.js'
+import type { LogLine, LogRequest } from '../../contract/logs.js'
+import { gatherLogs, type LogScope, refuseConflicts } from '../../manager/control/kept-logs.js'
+import { noticeLine, retryMs } from '../../manager/control/merge-logs.js'
+import { sightOf } from '../../manager/control/sight.js'
+import { sees } from '../../model/namespace.js'
+import { parseTaskId } from '../../model/task.js'
+
+interface OwnLogsWorld {
+  readonly clock: Clock
+  readonly relay: ControlCaller
+  readonly choice: LinkChoice
+  readonly stopping: AbortSignal
+  agent(): Agent | undefined
+  self(): { readonly id: string; readonly name: string }
+}
+
+interface Reading extends OwnLogsWorld {
+  readonly signal: AbortSignal
+  readonly scope: LogScope
+}
+
+const dialMs = 2_000
+/** Each poll reads this far back, because an engine hands a line over a moment after it has stamped the line. */
+const overlapMs = 2_000
+
+/** The relay, except that `logs` does not depend on a manager. */
+export function withOwnLogs(world: OwnLogsWorld): ControlCaller {
+  const { relay, stopping } = world
+  return {
+    stopping,
+    call: (...request) => relay.call(...request),
+    stream: (verb, params, signal, head) =>
+      verb === 'logs' ? (logs(world, params as LogRequest, signal, head) as never) : relay.stream(verb, params, signal, head),
+  }
+}
+
+async function* logs(world: OwnLogsWorld, request: LogRequest, signal?: AbortSignal, head?: StreamHead): AsyncGenerator<LogLine> {
+  const relayed = (asked: LogRequest) => world.relay.stream('logs', asked, signal, head)
+  const scope = request.access || request.untilJobEnds ? undefined : scopeOf(world, request, head?.namespace)
+  let hasBegun = false
+  try {
+    // The relay would let a followed stream wait for a manager.
+    if (scope !== undefined && request.follow) await world.choice.link(dialMs, signal)
+    for await (const line of relayed(request)) {
+      hasBegun = true
+      yield line
+    }
+    return
+  } catch (error) {
+    if (signal?.aborted) return
+    if (hasBegun || !(error instanceof SkeinError) || !isDisconnect(error) || world.stopping.aborted) throw error
+    const words = `${error.message}; without a manager, a node gives only the output of its own tasks, so ask on the task's node`
+    if (scope === undefined) throw new SkeinError(error.code, words, error.detail, { cause: error })
+  }
+  refuseConflicts(request)
+  const reading = { ...world, scope, signal: AbortSignal.any([world.stopping, ...(signal ? [signal] : [])]) }
+  yield* withoutManager(reading, request, relayed)
+}
+
+/** A followed log polls this node until a manager answers, and then goes on with the lines of all nodes. */
+async function* withoutManager(reading: Reading, request: LogRequest, relayed: (request: LogRequest) => AsyncIterable<LogLine>) {
+  const { clock, choice, signal } = reading
+  const { tail, ...untailed } = request
+  const position = new LogPosition({})
+  const first = await read(reading, request)
+  yield* first.lines.filter((line) => position.isNew(line))
+  yield* first.notices
+  yield noticeLine('unanswered', '', `no manager answers, so these are only the lines that ${reading.self().name} holds`)
+  if (!request.follow) return
+  const sinceMs = Math.max(request.sinceMs ?? 0, first.beganMs)
+  for (let lastMs = first.beganMs; !(await choice.link(dialMs, signal).catch(() => undefined)); ) {
+    await pause(clock, retryMs, signal)
+    if (signal.aborted) return
+    const next = await read(reading, { ...untailed, sinceMs: Math.max(sinceMs, lastMs - overlapMs) })
+    lastMs = next.beganMs
+    position.request()
+    yield* [...next.lines.filter((line) => position.isNew(line)), ...next.notices]
+  }
+  position.request()
+  for await (const line of relayed(tail === undefined ? request : { ...untailed, sinceMs })) if (position.isNew(line)) yield line
+}
+
+async function read({ clock, agent, self, scope, signal }: Reading, request: LogRequest) {
+  const node = { ...self(), state: 'ready' } as const
+  const listed = (agent()?.loggedTasks() ?? []).map(({ id }) => ({ id, node: node.id }))
+  const agentLogs = (_: string, ...asked: Parameters<Agent['keptLogs']>) => (agent() as Agent).keptLogs(...asked)
+  const { lines, notices, answers } = await gatherLogs({ clock, agentLogs, nodes: [node], listed }, scope, request, signal)
+  return { lines, notices, beganMs: answers[0]?.beganMs ?? clock.wallMs() }
+}
+
+/** Finds the name among this node's tasks. The gate has cut `namespace` to the caller's rights, and a worker's own apply too. */
+function scopeOf({ agent, self }: OwnLogsWorld, request: LogRequest, namespace: string | undefined): LogScope | undefined {
+  const tasks = agent()?.loggedTasks() ?? []
+  if (tasks.length === 0) return undefined
+  const sight = sightOf({ role: 'worker', node: self().id }, namespace, 'logs')
+  const task = request.service === undefined ? (request.task ?? '') : ''
+  const attempt = parseTaskId(task)
+  const [, name, slot] = /^(.+)\.(\d{1,9})$/.exec(task) ?? []
+  const ref = request.service ?? attempt?.service ?? name
+  const found = tasks.findLast(({ id, service, serviceName, spec }) =>
+    id === task ? sees(sight, { ...spec, node: self().id }) : (service === ref || serviceName === ref) && sees(sight, spec),
+  )
+  const kept = attempt ? { slot: attempt.slot, generation: attempt.generation } : slot ? { slot: Number(slot) } : {}
+  return found && { service: found.service, kept, tasks: () => [] }
+}
