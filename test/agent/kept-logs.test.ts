@@ -88,9 +88,25 @@ t.test('a search finds lines by text, time, stream and task', async (t) => {
     [{ streams: ['stderr'] }, ['refused']],
     [{ kept: { slot: 1, generation: 1 } }, ['Paid (a+)+$', 'refused']],
     [{ tail: 0 }, []],
+    [{ head: 2, sinceMs: startMs + 2 }, ['paid', 'refused']],
   ]
   for (const [request, expected] of cases) t.same(await texts(request), expected, JSON.stringify(request))
   t.same([...((await ask({ grep: 'closed' }))[0]?.bytes ?? [])], [...latin])
+})
+
+t.test('a search finds the text that a person sees, and with traces the whole trace', async (t) => {
+  const { write, texts } = nodeOn(segmentsInMemory())
+  const [coloured, json] = ['\x1b[31mERROR\x1b[0m payment', '{"level": 50, "msg": "caf\\u00e9 \\"A\\"", "req": {"id": 7}}']
+  const trace = ['Error: boom', '    at pay (a.js:1)', '    at main (a.js:2)']
+  await write(
+    `${web}.1.1`,
+    [coloured, json, ...trace, 'next', '  other'].map((text, n) => lineOf(text, n)),
+  )
+  for (const grep of ['ERROR payment', '[31m']) t.same(await texts({ grep }), [coloured])
+  for (const grep of ['level=50', 'café "A" req.id=7', '"id": 7']) t.same(await texts({ grep }), [json])
+  for (const grep of ['boom', 'at pay']) t.same(await texts({ grep, traces: true }), trace)
+  t.same(await texts({ grep: 'boom' }), trace.slice(0, 1))
+  t.same(await texts({ grep: 'level=7' }), [])
 })
 
 t.test('a long line matches across its pieces, also where a segment is full, and comes whole', async (t) => {
@@ -123,6 +139,8 @@ t.test('files stay within the size, outlive a torn write and a restart, and go a
   const second = nodeOn(segmentsOnDisk(dir))
   await second.write(`${api}.1.1`, [lineOf('again', 1)])
   t.same(await second.texts({}, api), ['quiet', 'again'])
+  t.ok(second.archive.deletedMs(web) >= first.archive.deletedMs(web) && first.archive.deletedMs(web) > startMs + 1_000)
+  t.equal(second.archive.deletedMs(api), 0)
   t.match(await second.texts({ tail: 1 }), [/^2999 /])
   t.same(await nodeOn(segmentsOnDisk(dir), { nowMs: startMs + 8 * dayMs }).texts(), [])
   t.same(readdirSync(dir), [])

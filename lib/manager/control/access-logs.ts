@@ -1,11 +1,12 @@
 /** Gathers a service's access log. Each node has the lines of the requests that it has taken. */
 import { setMaxListeners } from 'node:events'
+import { Channel } from '../../base/channel.js'
 import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { LogPosition } from '../../contract/log-position.js'
 import { isSearch, searchLimit, sizeOf } from '../../contract/log-search.js'
 import type { LogLine, LogRequest } from '../../contract/logs.js'
-import { Channel, cutLine, noticeLine, retryMs, sorted, tailedLine, waitingCharsMax, withSpareLine } from './merge-logs.js'
+import { cutLine, noticeLine, retryMs, sorted, tailedLine, waitingCharsMax, withSpareLine } from './merge-logs.js'
 import type { ControlWorld } from './world.js'
 
 /** Without `follow`, the lines are sorted by time. With `follow`, nodes that join or return are included. */

@@ -6,7 +6,7 @@ import { pause } from '../../base/pause.js'
 import { isDisconnect } from '../../base/retry.js'
 import type { LinkChoice } from '../../client/connection/link-caller.js'
 import type { StreamHead } from '../../contract/call.js'
-import type { ControlCaller } from '../../contract/control.js'
+import type { ControlCaller, Params, Result, StreamVerb } from '../../contract/control.js'
 import { LogPosition } from '../../contract/log-position.js'
 import type { LogLine, LogRequest } from '../../contract/logs.js'
 import { gatherLogs, type LogScope, refuseConflicts } from '../../manager/control/kept-logs.js'
@@ -33,14 +33,23 @@ const dialMs = 2_000
 /** Each poll reads this far back, because an engine hands a line over a moment after it has stamped the line. */
 const overlapMs = 2_000
 
-/** The relay, except that `logs` does not depend on a manager. */
+const ownStreams: {
+  readonly [V in StreamVerb]?: (
+    world: OwnLogsWorld,
+    params: Params<V>,
+    signal?: AbortSignal,
+    head?: StreamHead,
+  ) => AsyncIterable<Result<V>>
+} = { logs }
+
+/** The relay, except that `ownStreams` do not depend on a manager. */
 export function withOwnLogs(world: OwnLogsWorld): ControlCaller {
   const { relay, stopping } = world
   return {
     stopping,
     call: (...request) => relay.call(...request),
     stream: (verb, params, signal, head) =>
-      verb === 'logs' ? (logs(world, params as LogRequest, signal, head) as never) : relay.stream(verb, params, signal, head),
+      ownStreams[verb]?.(world, params, signal, head) ?? relay.stream(verb, params, signal, head),
   }
 }
 

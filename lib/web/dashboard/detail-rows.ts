@@ -5,6 +5,7 @@ import type { ServiceVersion } from '../../contract/rollouts.js'
 import type { PastRun } from '../../contract/service-state.js'
 import type { Volume } from '../../contract/volumes.js'
 import { clipped } from '../../model/event.js'
+import { hiddenValue, isPrivateLabel, withoutValues } from '../../model/hidden.js'
 import type { HttpPorts, Route } from '../../model/http-route.js'
 import { qualifiedName } from '../../model/namespace.js'
 import type { DrainedService, FieldChange } from '../../model/service-plan.js'
@@ -39,9 +40,26 @@ export function versionRow(version: ServiceVersion): VersionRow {
 }
 
 function changeText({ path, type, from, to }: FieldChange): string {
-  const values = [from, to].filter((value) => value !== undefined).map((value) => clipped(JSON.stringify(value)))
+  const isPrivate = /^task\.payload\b/.test(path) || isPrivateLabel(path.replace(/^.*?labels\./, ''))
+  const values = [from, to]
+    .filter((value) => value !== undefined)
+    .map((value) => clipped(JSON.stringify(isPrivate ? hiddenValue : withoutValues(value))))
   const short = values.map((value) => value.replace(/(@sha256:\w{12})\w+/, '$1'))
   return `${{ added: '+', removed: '−', changed: '~' }[type]} ${path} ${short.join(' → ')}`.trimEnd()
+}
+
+/** Every field of a spec, by its path. It names no field, so a new one appears by itself. Every session sees what a viewer may. */
+export function specRows(spec: object): [path: string, value: string][] {
+  const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
+  const rowsOf = (value: unknown, path: string): [string, string][] => {
+    if (value === undefined) return []
+    if (value instanceof Uint8Array) return [[path, `${value.length} bytes`]]
+    if (Array.isArray(value) && value.some(isObject)) return value.flatMap((item, at) => rowsOf(item, `${path}[${at}]`))
+    const fields = isObject(value) && !Array.isArray(value) ? Object.entries(value) : []
+    const rows = fields.flatMap(([name, inner]) => rowsOf(inner, path === '' ? name : `${path}.${name}`))
+    return rows.length > 0 ? rows : [[path, typeof value === 'string' && value !== '' ? value : JSON.stringify(value)]]
+  }
+  return rowsOf(withoutValues(spec), '')
 }
 
 export function runRow({ state, startedAt, endedAt, why = '' }: PastRun): RunRow {

@@ -109,6 +109,8 @@ export interface ProblemRow {
   readonly subject?: string | undefined
   /** The ids of the subject, and of the services that suffer from the problem. */
   readonly about: readonly string[]
+  /** The id of the failed task whose last lines may explain the problem. */
+  readonly crash?: string
 }
 
 /** A figure that is not measured is absent. */
@@ -158,18 +160,27 @@ export interface Patch {
   readonly removed: readonly string[]
 }
 
-/** One line of /api/logs. */
+/** A whole line, without control codes. */
 export interface LogRow {
   readonly atMs: number
-  /** The task's slot and node. */
-  readonly source: string
-  readonly isError: boolean
-  /** The line is from skein, and says why the answer is incomplete. */
-  readonly isNotice: boolean
+  readonly task: string
+  readonly node: string
+  readonly stream: 'stdout' | 'stderr'
   readonly text: string
+  /** The line's end is not written yet, or lies on the next page. */
+  readonly isOpen?: true
 }
 
-export const logLinesMax = 1_000
+/** One item of /api/logs. */
+export interface LogBatch {
+  readonly rows: readonly LogRow[]
+  /** Why lines may be missing. */
+  readonly notices?: readonly string[]
+  /** Marks the first item. `nextMs` is the `until` or `since` of the next page, if there is one. With `isLive`, new lines follow. */
+  readonly page?: { readonly nextMs: number | undefined; readonly isLive: boolean }
+}
+
+export const logPageLines = 1_000
 
 export interface VersionRow {
   readonly version: number
@@ -212,6 +223,7 @@ export interface Reads {
     readonly urls: readonly string[]
     readonly versions: readonly VersionRow[]
     readonly runs: readonly RunRow[]
+    readonly spec: readonly (readonly [path: string, value: string])[]
   }
   readonly stack: { readonly urls: readonly string[]; readonly releases: readonly ReleaseRow[] }
   readonly stackRollback: readonly Line[]

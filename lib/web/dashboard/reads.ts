@@ -10,7 +10,7 @@ import { qualifiedName } from '../../model/namespace.js'
 import { guardWarnings } from '../../model/route-guards.js'
 import { stackLabel } from '../../model/stack-label.js'
 import { stackOf } from './actions.js'
-import { drainLines, releaseRow, routeUrls, runRow, versionRow, volumeRow } from './detail-rows.js'
+import { drainLines, releaseRow, routeUrls, runRow, specRows, versionRow, volumeRow } from './detail-rows.js'
 import type { Reads } from './protocol.js'
 import { usageRow } from './rows.js'
 
@@ -35,7 +35,7 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
       return cluster.services.versions(service.id, { signal })
     })
     const [urls, kept] = await Promise.all([urlsOf(request, service), versions])
-    return { urls, versions: kept.map(versionRow), runs: service.job?.runs?.map(runRow) ?? [] }
+    return { urls, versions: kept.map(versionRow), runs: service.job?.runs?.map(runRow) ?? [], spec: specRows(service.spec) }
   },
   async stack(request) {
     const { signal } = request

@@ -1,7 +1,7 @@
 /** Turns the API's objects into the rows that the page shows. Pure. Variables and secrets are never copied. */
 import { commandText } from '../../base/command-text.js'
 import type { ClusterEvent } from '../../contract/events.js'
-import type { LogLine } from '../../contract/logs.js'
+import { plainText } from '../../contract/log-text.js'
 import type { Node } from '../../contract/nodes.js'
 import type { ProblemList } from '../../contract/problems.js'
 import type { Rollout, Service } from '../../contract/service-state.js'
@@ -9,12 +9,13 @@ import type { Status } from '../../contract/status.js'
 import type { Task } from '../../contract/tasks.js'
 import { abilitiesOf, driverOf, isContainer } from '../../model/driver-abilities.js'
 import { clipped } from '../../model/event.js'
+import { hiddenValue, isPrivateLabel } from '../../model/hidden.js'
 import { modeName } from '../../model/mode.js'
 import { qualifiedName } from '../../model/namespace.js'
 import { isUnderWay } from '../../model/rollout.js'
 import { stackLabel } from '../../model/stack-label.js'
-import { isTerminal, parseTaskId, settledMs, waitingMessage } from '../../model/task.js'
-import type { EventRow, LogRow, NodeRow, ProblemRow, ServiceRow, ServiceVerb, StatusRow, TaskRow, UsageRow } from './protocol.js'
+import { isTerminal, settledMs, waitingMessage } from '../../model/task.js'
+import type { EventRow, NodeRow, ProblemRow, ServiceRow, ServiceVerb, StatusRow, TaskRow, UsageRow } from './protocol.js'
 
 type Condition = Pick<TaskRow, 'state' | 'tone' | 'why'>
 
@@ -173,17 +174,12 @@ function hasFailed({ observed }: Task): boolean {
 export function eventRow(event: ClusterEvent): EventRow {
   const { id, at, kind, action, detail, by, lines = [] } = event
   const name = qualifiedName(event, event.name)
-  return { id: String(id), atMs: at.getTime(), kind, name, action, detail, by, lines }
-}
-
-export function logRow({ at, task, node, stream, text, notice }: LogLine): LogRow {
-  const source = notice ? node : `#${parseTaskId(task)?.slot} ${node}`
-  return { atMs: at.getTime(), source, isError: stream === 'stderr', isNotice: notice !== undefined, text }
+  return { id: String(id), atMs: at.getTime(), kind, name, action, detail, by, lines: lines.map(plainText) }
 }
 
 export function problemRows({ items, omitted }: ProblemList): ProblemRow[] {
   const rows = items.map(
-    ({ id, severity, title, detail, remedy, since, stale = false, service, node, affects = [] }, rank): ProblemRow => {
+    ({ id, severity, title, detail, remedy, since, stale = false, service, node, affects = [], crash }, rank): ProblemRow => {
       const about = [service, node, ...affects].filter((each) => each !== undefined)
       return {
         id,
@@ -196,6 +192,7 @@ export function problemRows({ items, omitted }: ProblemList): ProblemRow[] {
         isOld: stale,
         subject: service ?? node,
         about,
+        ...(crash && { crash: crash.task }),
       }
     },
   )
@@ -224,5 +221,5 @@ export function usageRow(usage: UsageRow): UsageRow {
 }
 
 function labelTexts(labels: Readonly<Record<string, string>> = {}): string[] {
-  return Object.entries(labels).map(([key, value]) => clipped(`${key}=${value}`))
+  return Object.entries(labels).map(([key, value]) => clipped(`${key}=${isPrivateLabel(key) ? hiddenValue : value}`))
 }

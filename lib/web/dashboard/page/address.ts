@@ -1,21 +1,28 @@
 /** The addresses of the pages, such as `#/services/shop/web`. They hold names, so they outlast a service that is created again. */
 import { useEffect, useState } from 'preact/hooks'
 
-export type Kind = 'services' | 'stacks' | 'nodes' | 'terminal'
+export type Kind = 'services' | 'stacks' | 'nodes' | 'terminal' | 'logs' | 'stack-logs'
+type Query = Readonly<Record<string, string | number | undefined>>
 
-export function hrefOf(kind: Kind, name: string): string {
-  return `#/${kind}/${name.split('/').map(encodeURIComponent).join('/')}`
+export function hrefOf(kind: Kind, name: string, query: Query = {}): string {
+  return `#/${kind}/${name.split('/').map(encodeURIComponent).join('/')}${queryOf(query)}`
+}
+
+/** Leaves out empty values, and keeps times readable. */
+export function queryOf(query: Query): string {
+  const given = Object.entries(query).flatMap(([name, value]) => (value ? [[name, String(value)]] : []))
+  return given.length === 0 ? '' : `?${String(new URLSearchParams(given)).replaceAll('%3A', ':')}`
 }
 
 /** The kind is empty for the overview. */
-export function useAddress(): { readonly kind: string; readonly name: string } {
+export function useAddress(): { readonly kind: string; readonly name: string; readonly query: string } {
   const [hash, setHash] = useState(location.hash)
   useEffect(() => {
     const update = (): void => setHash(location.hash)
     addEventListener('hashchange', update)
     return () => removeEventListener('hashchange', update)
   }, [])
-  const [, kind = '', name = ''] = /^#\/([^/]+)\/?(.*)$/.exec(hash) ?? []
+  const [, kind = '', name = '', query = ''] = /^#\/([^/]+)\/?([^?]*)(.*)$/.exec(hash) ?? []
   // Unlike decodeURIComponent, this accepts a broken escape.
-  return { kind, name: new URLSearchParams(`name=${name}`).get('name') ?? '' }
+  return { kind, query, name: new URLSearchParams(`name=${name}`).get('name') ?? '' }
 }

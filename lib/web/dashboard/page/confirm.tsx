@@ -1,5 +1,5 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { Action, ServiceRow, ServiceVerb } from '../protocol.js'
+import type { Action, Line, ServiceRow, ServiceVerb } from '../protocol.js'
 import { send } from './connection.js'
 import { Changes, useFirst } from './parts.js'
 import { type Proposal, useSite } from './site.js'
@@ -52,7 +52,35 @@ function planPathOf(action: Action): string | undefined {
   return action.verb === 'drain' ? action.target : undefined
 }
 
-export function Confirm({ action, name, changes, onClose }: Proposal & { onClose(): void }) {
+type AwaitOutcome = (title: string, sent: Promise<void>) => void
+
+/** Notices for the changes whose dialogs were closed before the answer came. */
+export function useOutcomes() {
+  const [outcomes, setOutcomes] = useState<readonly (Line & { readonly sent: Promise<void> })[]>([])
+  const show = (sent: Promise<void>, line?: Line): void =>
+    setOutcomes((all) => [...all.filter((each) => each.sent !== sent), ...(line ? [{ ...line, sent }] : [])])
+  const awaitOutcome: AwaitOutcome = (title, sent) => {
+    show(sent, { tone: 'warn', text: `${title}: already sent, and may still take effect.` })
+    sent.then(
+      () => show(sent, { tone: 'ok', text: `${title}: the cluster has accepted it.` }),
+      (error: Error) => show(sent, { tone: 'bad', text: `${title}: ${error.message}` }),
+    )
+  }
+  const notices = outcomes.map(({ sent, tone, text }) => (
+    <div key={sent} role="status" class={`notice outcome ${tone}`}>
+      <div class="row">
+        {text}
+        <button type="button" class="small end" onClick={() => show(sent)}>
+          Dismiss
+        </button>
+      </div>
+    </div>
+  ))
+  return [notices, awaitOutcome] as const
+}
+
+export function Confirm({ action, name, changes, onClose, onLeave }: Proposal & { onClose: () => void; onLeave: AwaitOutcome }) {
+  const unanswered = useRef<Promise<void> | undefined>(undefined)
   const dialog = useRef<HTMLDialogElement>(null)
   const count = useRef<HTMLInputElement>(null)
   const [isSending, setSending] = useState(false)
@@ -68,8 +96,15 @@ export function Confirm({ action, name, changes, onClose }: Proposal & { onClose
   }, [])
   const submit = (event: Event): void => {
     event.preventDefault()
+    if (unanswered.current) return
     setSending(true)
-    send(action.verb === 'scale' ? { ...action, replicas: Number(count.current?.value) } : action).then(
+    setRefusal('')
+    unanswered.current = send(action.verb === 'scale' ? { ...action, replicas: Number(count.current?.value) } : action).finally(
+      () => {
+        unanswered.current = undefined
+      },
+    )
+    unanswered.current.then(
       () => dialog.current?.close(),
       (error: Error) => {
         setRefusal(error.message)
@@ -77,14 +112,19 @@ export function Confirm({ action, name, changes, onClose }: Proposal & { onClose
       },
     )
   }
+  const closed = (): void => {
+    if (unanswered.current) onLeave(`${label} ${name}`, unanswered.current)
+    onClose()
+  }
   return (
-    <dialog ref={dialog} class="panel" aria-label={`${label} ${name}`} onClose={onClose}>
+    <dialog ref={dialog} class="panel" aria-label={`${label} ${name}`} onClose={closed}>
       <form onSubmit={submit}>
         <h3>{action.verb === 'run' ? `Run ${name} now` : `${label} ${name}`}?</h3>
         <p class="muted">{effect}</p>
         {action.verb === 'scale' && (
           <label>
-            Replicas <input ref={count} type="number" min="0" required defaultValue={String(action.replicas)} />
+            Replicas{' '}
+            <input ref={count} type="number" min="0" required readOnly={isSending} defaultValue={String(action.replicas)} />
           </label>
         )}
         {changes && <Changes changes={changes} />}
@@ -99,6 +139,11 @@ export function Confirm({ action, name, changes, onClose }: Proposal & { onClose
             {more}
           </div>
         )}
+        {isSending && (
+          <p role="status" class="notice busy">
+            The change is sent, and cannot be cancelled. Waiting for the answer…
+          </p>
+        )}
         {(refusal || plan.fault) && (
           <p role="alert" class="notice bad">
             {refusal || plan.fault}
@@ -106,7 +151,7 @@ export function Confirm({ action, name, changes, onClose }: Proposal & { onClose
         )}
         <div class="row">
           <button type="button" class="end" onClick={() => dialog.current?.close()}>
-            Cancel
+            {isSending || refusal ? 'Close' : 'Cancel'}
           </button>
           <button type="submit" class="primary" disabled={isSending || lacksPlan}>
             {label}

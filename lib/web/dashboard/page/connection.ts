@@ -4,16 +4,14 @@ import { type Action, type Greeting, heartbeatMs, type Reads } from '../protocol
 export class NotAdmitted extends Error {}
 
 interface Reader<T> {
-  opened(): void
+  opened?(): void
   received(items: T[]): void
   lost(error: Error): void
   paused?(): void
-  /** With this method, the stream has an end, and is read only once. */
-  ended?(): void
 }
 
 const reconnectMs = 1_000
-/** The cluster has refused the stream. A search costs every node some work, so it is not repeated at once. */
+/** The cluster has refused the stream. It is not repeated at once. */
 const refusedMs = 5_000
 /** The pause after each batch, so that a flood of lines leaves time for input. */
 const batchMs = 50
@@ -42,7 +40,10 @@ export async function signOut(): Promise<void> {
 }
 
 export async function send(action: Action): Promise<void> {
-  await request('action', { method: 'POST', body: JSON.stringify(action) })
+  await request('action', { method: 'POST', body: JSON.stringify(action) }).catch((error: unknown) => {
+    // `fetch` rejects with a TypeError, whether or not the request has arrived.
+    throw error instanceof TypeError ? new Error('No answer came. The change may still have taken effect.') : error
+  })
 }
 
 export async function ask<Name extends keyof Reads>(name: Name, path: string, signal: AbortSignal): Promise<Reads[Name]> {
@@ -57,9 +58,8 @@ export function follow<T>(path: string, reader: Reader<T>): () => void {
   let stop = new AbortController()
   const connect = async (signal: AbortSignal): Promise<void> => {
     try {
-      await read(path, reader, signal)
-      if (reader.ended === undefined) throw new Error('the connection ended')
-      reader.ended()
+      await readStream(path, reader, signal)
+      throw new Error('the connection ended')
     } catch (error) {
       if (signal.aborted) return
       reader.lost(error as Error)
@@ -81,11 +81,16 @@ export function follow<T>(path: string, reader: Reader<T>): () => void {
   }
 }
 
-async function read<T>(path: string, reader: Reader<T>, signal: AbortSignal): Promise<void> {
+/** Reads a stream once, to its end. */
+export async function readStream<T>(
+  path: string,
+  reader: Pick<Reader<T>, 'opened' | 'received'>,
+  signal: AbortSignal,
+): Promise<void> {
   const silent = new AbortController()
   const { body } = await request(path, { signal: AbortSignal.any([signal, silent.signal]) })
   const chunks = body!.pipeThrough(new TextDecoderStream()).getReader()
-  reader.opened()
+  reader.opened?.()
   for (let rest = ''; ; ) {
     const silence = setTimeout(() => silent.abort(new Error('the connection is silent')), 3 * heartbeatMs)
     const { value } = await chunks.read().finally(() => clearTimeout(silence))
@@ -99,7 +104,7 @@ async function read<T>(path: string, reader: Reader<T>, signal: AbortSignal): Pr
     if (error !== undefined) items.pop()
     if (items.length > 0) reader.received(items)
     if (error !== undefined) throw new Refused(error)
-    await new Promise((resume) => setTimeout(resume, batchMs))
+    if (items.length > 0) await new Promise((resume) => setTimeout(resume, batchMs))
   }
 }
 

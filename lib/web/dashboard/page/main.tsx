@@ -1,13 +1,15 @@
 import '../../theme.css'
 import './dashboard.css'
 import './panels.css'
+import './logs/logs.css'
 import { render } from 'preact'
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
 import type { Identity } from '../protocol.js'
 import { sortedNodes, sortedServices } from '../summary.js'
 import { useAddress } from './address.js'
-import { Confirm } from './confirm.js'
+import { Confirm, useOutcomes } from './confirm.js'
 import { greet, NotAdmitted, signIn, signOut } from './connection.js'
+import { LogPage } from './logs/logs.js'
 import { NodePage } from './node-page.js'
 import { Overview } from './overview.js'
 import { Badge, Title } from './parts.js'
@@ -23,6 +25,7 @@ function Dashboard({ identity }: { identity: Identity }) {
   const cluster = useCluster()
   const address = useAddress()
   const [proposal, propose] = useState<Proposal | undefined>(undefined)
+  const [outcomes, awaitOutcome] = useOutcomes()
   const { lost, problems, tasks = [], events = [], status: [status] = [] } = cluster
   useLayoutEffect(() => {
     if (lost instanceof NotAdmitted) void start(lost.message)
@@ -61,6 +64,7 @@ function Dashboard({ identity }: { identity: Identity }) {
           {stale} The page shows the last known state, in grey.
         </p>
       )}
+      {outcomes}
       {cluster.nodes && cluster.services && cluster.tasks ? (
         <main key={`${address.kind}/${address.name}`} class={site.isOld ? 'old' : ''}>
           {address.kind === '' ? <Overview status={status} /> : <Page {...address} />}
@@ -71,12 +75,12 @@ function Dashboard({ identity }: { identity: Identity }) {
           <p class="muted">Reading the cluster…</p>
         </>
       )}
-      {proposal && <Confirm {...proposal} onClose={() => propose(undefined)} />}
+      {proposal && <Confirm {...proposal} onLeave={awaitOutcome} onClose={() => propose(undefined)} />}
     </SiteContext.Provider>
   )
 }
 
-function Page({ kind, name }: { kind: string; name: string }) {
+function Page({ kind, name, query }: ReturnType<typeof useAddress>) {
   const { services, nodes } = useSite()
   const service = kind === 'services' && services.find((each) => each.name === name)
   if (service) return <ServicePage key={service.id} service={service} />
@@ -84,6 +88,10 @@ function Page({ kind, name }: { kind: string; name: string }) {
   if (node) return <NodePage key={node.id} node={node} />
   const members = kind === 'stacks' ? services.filter(({ stack }) => stack === name) : []
   if (members.length > 0) return <StackPage name={name} services={members} />
+  if (kind === 'logs' || kind === 'stack-logs') {
+    const writers = services.filter((each) => (kind === 'logs' ? each.name : each.stack) === name)
+    if (writers.length > 0) return <LogPage kind={kind} name={name} services={writers} query={query} />
+  }
   if (kind === 'terminal') return <TerminalPage id={name} />
   return (
     <div class="panel stack">

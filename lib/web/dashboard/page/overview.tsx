@@ -43,7 +43,7 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
 function Figures({ leader, term, reachable, voters, mayLose }: StatusRow) {
   const { nodes, tasks, isOld } = useSite()
   const wanted = tasks.filter(({ tone }) => tone !== 'off')
-  const quorum = reachable > voters / 2 ? `may lose ${mayLose}` : 'no quorum'
+  const quorum = reachable > voters / 2 ? `may lose ${mayLose}` : 'no quorum in reach'
   // Without a leader, the manager that was asked still knows which of the others answer.
   const isStatusOld = isOld && leader !== undefined
   const ready = nodes.filter(({ state }) => state === 'ready')

@@ -1,4 +1,5 @@
 import { hrefOf } from './address.js'
+import { LastLines } from './logs/logs.js'
 import { Age, Panel, useFirst } from './parts.js'
 import { useSite } from './site.js'
 
@@ -34,7 +35,7 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
   return (
     <div class="problems">
       <Panel title="Needs attention">
-        {shown.map(({ id, tone, title, detail, remedy, sinceMs, isOld, subject }) => (
+        {shown.map(({ id, tone, title, detail, remedy, sinceMs, isOld, subject, about, crash }) => (
           <div key={id} class={`notice ${isOld ? 'off' : tone}`}>
             <div class="row">
               {linked(title, hrefTo(subject))}
@@ -44,12 +45,43 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
               </small>
             </div>
             {detail}
+            {crash && <LastLines task={crash} />}
             <small>{remedy}</small>
+            <LogLinks about={about} crash={crash} sinceMs={sinceMs} />
           </div>
         ))}
         {more}
       </Panel>
     </div>
+  )
+}
+
+/** Leads to the task that crashed, and to what each affected service wrote when the problem began. */
+function LogLinks({
+  about,
+  crash,
+  sinceMs,
+}: {
+  about: readonly string[]
+  crash: string | undefined
+  sinceMs: number | undefined
+}) {
+  const { services } = useSite()
+  const [crashed, slot, attempt] = crash?.split('.') ?? []
+  const [shown, more] = useFirst(
+    services.filter(({ id }) => id === crashed || about.includes(id)),
+    4,
+  )
+  const at = sinceMs && new Date(sinceMs).toISOString()
+  return (
+    <small class="row">
+      {shown.map(({ id, name }) => (
+        <a key={id} href={hrefOf('logs', name, id === crashed ? { task: `${slot}.${attempt}` } : { at })}>
+          Logs of {id === crashed ? `${name}.${slot}` : name}
+        </a>
+      ))}
+      {more}
+    </small>
   )
 }
 

@@ -3,8 +3,8 @@ import { hrefOf } from './address.js'
 import { ActionButton, ServiceButtons } from './confirm.js'
 import { duration } from './format.js'
 import { Graphs } from './graphs.js'
-import { Logs } from './logs.js'
-import { Badge, Changes, Facts, Fault, labelsOf, linksOf, Panel, Time, Title } from './parts.js'
+import { LogPanel } from './logs/logs.js'
+import { Badge, Changes, Facts, Fault, labelsOf, linksOf, Panel, Time, Title, useFirst } from './parts.js'
 import { Problems } from './problems.js'
 import { Replicas, ServiceState } from './services.js'
 import { useSite } from './site.js'
@@ -17,6 +17,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
   const { tasks, events, problems, isOld } = useSite()
   const { id, name, stack, mode, policy, rollout, runs, why, labels } = service
   const { answer, fault } = useRead('service', id, { revision: `${service.revision} ${isOld}` })
+  const [spec, moreOfSpec] = useFirst(answer?.spec ?? [], 300)
   const isExplained = problems?.some(({ subject }) => subject === id)
   const facts = {
     URLs: linksOf(answer?.urls),
@@ -34,6 +35,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
           <ServiceState service={service} />
           <Replicas service={service} />
           <span class="row end">
+            <a href={hrefOf('logs', name)}>Logs</a>
             <ServiceButtons service={service} verbs={service.verbs} />
           </span>
         </Title>
@@ -44,7 +46,7 @@ export function ServicePage({ service }: { service: ServiceRow }) {
       <Graphs of="service" path={id} />
       <Tasks tasks={tasks.filter((task) => task.service === id)} of={{ kind: 'service', id }} />
       <Volumes where={({ services }) => services.includes(name)} />
-      <Logs service={id} />
+      <LogPanel service={service} />
       <div class="split">
         <div class="stack">
           {answer !== undefined && answer.runs.length > 0 && <Runs runs={answer.runs} />}
@@ -52,6 +54,14 @@ export function ServicePage({ service }: { service: ServiceRow }) {
         </div>
         <Timeline events={events.filter((event) => event.kind !== 'node' && event.name.replace(/\.\d+$/, '') === name)} />
       </div>
+      {answer !== undefined && (
+        <Panel title="Spec">
+          <div class="spec">
+            <Facts facts={Object.fromEntries(spec)} />
+          </div>
+          {moreOfSpec}
+        </Panel>
+      )}
     </>
   )
 }

@@ -1,4 +1,5 @@
 import type { ServiceRow } from '../protocol.js'
+import { hrefOf } from './address.js'
 import { ActionButton } from './confirm.js'
 import { Graphs } from './graphs.js'
 import { Badge, Changes, Facts, Fault, linksOf, Panel, Time, Title } from './parts.js'
@@ -25,7 +26,11 @@ export function StackPage({ name, services }: { name: string; services: readonly
   return (
     <>
       <div class="panel stack">
-        <Title kind="Stack" name={name} />
+        <Title kind="Stack" name={name}>
+          <a class="end" href={hrefOf('stack-logs', name)}>
+            Logs
+          </a>
+        </Title>
         <Facts facts={{ URLs: linksOf(answer?.urls) }} />
         <Fault text={fault} />
       </div>

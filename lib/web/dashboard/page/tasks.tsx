@@ -41,6 +41,11 @@ export function Tasks({ tasks, of }: { tasks: readonly TaskRow[]; of?: { kind: '
           {restarts}
         </td>
         {cellsOf(usage.get(id))}
+        <td class="figure">
+          <a href={hrefOf('logs', serviceName, { task: slot })} aria-label={`Logs of ${name}`}>
+            Logs
+          </a>
+        </td>
         {hasShells && (
           <td class="figure">
             {task.isRunning && !isOld && withShell.has(service) && (
@@ -68,6 +73,7 @@ export function Tasks({ tasks, of }: { tasks: readonly TaskRow[]; of?: { kind: '
               <th class="figure">Age</th>
               <th class="figure">Restarts</th>
               {heads}
+              <th aria-label="Output" />
               {hasShells && <th aria-label="Actions" />}
             </tr>
           </thead>

@@ -1,0 +1,97 @@
+/** The scrolling box. It draws only the rows near the reader, and holds the reader's row still while others come and go. */
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import { entriesOf, indexOf } from '../../log-view.js'
+import type { LogRow } from '../../protocol.js'
+import { Line, type LineLook } from './line.js'
+import type { LogReader } from './reader.js'
+
+/** Several screens. More rows make each batch of a flood slower to draw. */
+const drawnRows = 500
+
+export function Lines({ reader, look, redraw }: { reader: LogReader; look: LineLook; redraw: () => void }) {
+  const box = useRef<HTMLDivElement>(null)
+  /** Where the reader's row stands in the box, and the last scroll position that is accounted for. */
+  const place = useRef<{ row?: LogRow | undefined; offset: number; top: number }>({ offset: 0, top: 0 })
+  const { rows, earlierMs, laterMs } = reader.stretch
+  const elements = () => [...box.current!.querySelectorAll<HTMLElement>('.line')]
+  const at = indexOf(rows, reader.reading)
+  const from = Math.max(0, Math.min(at - drawnRows / 2, rows.length - drawnRows))
+  const [hasFirst, hasLast] = [from === 0, from + drawnRows >= rows.length]
+  const entries = entriesOf(rows.slice(from, from + drawnRows))
+  const drawn = entries.flat()
+
+  /** Notes the row at the top of the box. */
+  const hold = (): void => {
+    const [{ scrollTop: top }, all] = [box.current!, elements()]
+    const index = all.findIndex(({ offsetTop, offsetHeight }) => offsetTop + offsetHeight > top)
+    reader.reading = drawn[index]
+    place.current = { row: reader.reading, offset: (all[index]?.offsetTop ?? 0) - top, top }
+    redraw()
+  }
+  const noteScroll = (): void => {
+    const { scrollTop, scrollHeight, clientHeight } = box.current!
+    if (Math.abs(scrollTop - place.current.top) < 1) return
+    hold()
+    const below = scrollHeight - scrollTop - clientHeight
+    if (hasFirst && scrollTop < 2 * clientHeight) reader.load('earlier')
+    if (hasLast && below < 2 * clientHeight) reader.load('later')
+    if (hasLast && below < 4 && laterMs === undefined) reader.reading = undefined
+  }
+  // The browser reports a scroll only with its next frame. New lines must not undo the scroll meanwhile.
+  const unreported = box.current ? box.current.scrollTop - place.current.top : 0
+  useLayoutEffect(() => {
+    const view = box.current!
+    const element = reader.reading && elements()[drawn.indexOf(rows[at] as LogRow)]
+    const offset = place.current.row === reader.reading ? place.current.offset : view.clientHeight / 3
+    const top = Math.max(0, Math.min(view.scrollHeight - view.clientHeight, element ? element.offsetTop - offset : Infinity))
+    // Setting the position would end a smooth scroll.
+    if (Math.abs(view.scrollTop - top - unreported) >= 1) view.scrollTop = top + unreported
+    place.current.top = view.scrollTop - unreported
+  })
+
+  const edge = (side: 'earlier' | 'later') => (
+    <button type="button" class="more" onClick={() => [hold(), reader.load(side)]}>
+      {reader.loading.has(side) ? 'Asking the nodes…' : `Show ${side} lines`}
+    </button>
+  )
+  const isAtEnd = reader.reading === undefined
+  return (
+    <>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the log */}
+      <div ref={box} class="log lines" role="log" aria-live="off" tabIndex={0} onScroll={noteScroll}>
+        {hasFirst && earlierMs !== undefined && edge('earlier')}
+        {entries.flatMap((entry) =>
+          entry.map((row) => (
+            <Line key={row} row={row} look={look} isTrace={row !== entry[0]} isTarget={row === reader.target} />
+          )),
+        )}
+        {hasLast && reader.isReady && laterMs !== undefined && edge('later')}
+        {rows.length === 0 && <p class="muted">{whyEmpty(reader, look)}</p>}
+      </div>
+      <div class="row">
+        <small class="coverage">
+          {rows.length > 0 && `${coverageOf(reader)} ${look.search.grep ? 'A line’s time leads to the lines around it.' : ''}`}
+        </small>
+        {(reader.isLive || !isAtEnd) && rows.length > 0 && (
+          <button type="button" class="small end" onClick={isAtEnd ? hold : () => reader.toEnd()}>
+            {isAtEnd ? 'Pause' : look.search.until ? 'To the end' : 'Follow'}
+          </button>
+        )}
+      </div>
+    </>
+  )
+}
+
+function coverageOf({ stretch: { rows, earlierMs, laterMs }, notices }: LogReader): string {
+  const count = `${rows.length.toLocaleString('en')} ${rows.length === 1 ? 'line' : 'lines'}`
+  const more = [earlierMs !== undefined && 'earlier', laterMs !== undefined && 'later'].filter(Boolean).join(' and ')
+  if (more) return `${count} loaded. Scroll for ${more} ones.`
+  return notices.length > 0 ? `${count}. Some may be missing: see above.` : `${count} in all.`
+}
+
+function whyEmpty({ isReady, fault, notices }: LogReader, { search }: LineLook): string {
+  if (!isReady) return fault ? 'The lines could not be read.' : 'Asking the nodes…'
+  const which = notices.length > 0 ? 'No line that could be read' : 'No line'
+  if (search.grep) return `${which} matches “${search.grep}”.`
+  return Object.values(search).some(Boolean) ? `${which} fits this choice.` : `${which} so far.`
+}

@@ -1,0 +1,130 @@
+/** The log of a stack, a service or a task: as a page that fills the window, and as a panel of the service's page. */
+import { useEffect, useMemo, useState } from 'preact/hooks'
+import type { LogRow, ServiceRow } from '../../protocol.js'
+import { hrefOf, queryOf } from '../address.js'
+import { Fault, Panel, Title } from '../parts.js'
+import { useSite } from '../site.js'
+import type { LineLook } from './line.js'
+import { Lines } from './lines.js'
+import { LogReader, type LogSearch, readPage } from './reader.js'
+import { Search } from './search.js'
+
+interface Subject {
+  readonly kind: 'logs' | 'stack-logs'
+  readonly name: string
+  readonly services: readonly ServiceRow[]
+}
+
+export function LogPage({ query, ...subject }: Subject & { query: string }) {
+  const { kind, name, services } = subject
+  const log = useLog(subject, query)
+  const { search } = log.look
+  const ofService = useSite().tasks.filter(({ service }) => kind === 'logs' && service === services[0]?.id)
+  const slots = ofService.map(({ slot }) => String(slot)).slice(0, 200)
+  const tasks = new Set([...slots, ...(search.task ? [search.task.replace(/\..*/, ''), search.task] : [])])
+  const stack = kind === 'logs' && services[0]?.stack
+  return (
+    <div class="panel logs log-page">
+      <Title kind="Logs" name={search.task ? `${name}.${search.task.split('.')[0]}` : name}>
+        <a class="end" href={hrefOf(kind === 'logs' ? 'services' : 'stacks', name)}>
+          {kind === 'logs' ? 'Service' : 'Stack'}
+        </a>
+        {stack && <a href={hrefOf('stack-logs', stack, { ...search, task: '' })}>Stack’s logs</a>}
+        <Download key={log.reader} {...log} name={name} />
+      </Title>
+      <Search
+        search={search}
+        tasks={Array.from(tasks, (task) => [task, `Task ${task.replace('.', ', attempt ')}`])}
+        onSearch={(next) => location.replace(log.look.hrefOf(next))}
+      />
+      <Log {...log} />
+    </div>
+  )
+}
+
+export function LogPanel({ service }: { service: ServiceRow }) {
+  const [query, setQuery] = useState('')
+  const log = useLog({ kind: 'logs', name: service.name, services: [service] }, query)
+  return (
+    <Panel title="Logs" tools={<a href={log.look.hrefOf(log.look.search)}>Fill the window</a>}>
+      <div class="logs">
+        <Search search={log.look.search} tasks={[]} onSearch={(next) => setQuery(queryOf({ ...next }))} />
+        <Log {...log} />
+      </div>
+    </Panel>
+  )
+}
+
+function useLog({ kind, name, services }: Subject, query: string) {
+  const [, setDrawn] = useState({})
+  const ids = services.map(({ id }) => id).sort()
+  const log = useMemo(() => {
+    const search: LogSearch = Object.fromEntries(new URLSearchParams(query))
+    const names = new Map(services.map((service) => [service.id, service.name.replace(`${service.stack}_`, '')]))
+    const nameOf = (task: string): string => task.replace(/^(\w+)(\.\d+).*/, (_, id, slot) => `${names.get(id)}${slot}`)
+    const look: LineLook = { search, nameOf, hrefOf: (next) => hrefOf(kind, name, { ...next }) }
+    const redraw = (): void => setDrawn({})
+    const nameChars = Math.min(24, 2 + Math.max(...Array.from(names.values(), ({ length }) => length)))
+    return { reader: new LogReader(ids, search, redraw), look, redraw, nameChars }
+  }, [ids.join(), query])
+  useEffect(() => log.reader.start(), [log])
+  return log
+}
+
+function Log({ nameChars, ...log }: ReturnType<typeof useLog>) {
+  return (
+    <div class="logs" style={{ '--name': `${nameChars}ch` }}>
+      <div class="gaps">
+        {[log.reader.fault, ...log.reader.notices].map((text) => (
+          <Fault key={text} text={text} />
+        ))}
+      </div>
+      <Lines key={log.reader} {...log} />
+    </div>
+  )
+}
+
+function Download({ reader, look, name }: { reader: LogReader; look: LineLook; name: string }) {
+  const [{ lines, fault }, setState] = useState<{ lines?: number; fault?: string }>({})
+  const textOf = ({ atMs, task, node, text }: LogRow) =>
+    `${new Date(atMs).toISOString()} ${look.nameOf(task)}@${node} | ${text}\n`
+  const download = async (): Promise<void> => {
+    setState({ lines: 0 })
+    try {
+      const href = URL.createObjectURL(await reader.download(textOf, (lines) => setState({ lines })))
+      Object.assign(document.createElement('a'), { href, download: `${name}.log` }).click()
+      setTimeout(() => URL.revokeObjectURL(href), 60_000)
+      setState({})
+    } catch (error) {
+      setState({ fault: `The download failed: ${(error as Error).message}` })
+    }
+  }
+  return (
+    <>
+      <button type="button" class="small" disabled={lines !== undefined} onClick={() => void download()}>
+        {lines === undefined ? 'Download' : `${lines.toLocaleString('en')} lines…`}
+      </button>
+      <Fault text={fault} />
+    </>
+  )
+}
+
+/** Node.js ends a crash with about this many lines, of which the first ones name the error. */
+const lastLines = 20
+
+/** What a task wrote before it ended. In a crash loop, the lines stay until those of the next attempt have arrived. */
+export function LastLines({ task }: { task: string }) {
+  const [text, setText] = useState('Asking for the last lines…')
+  useEffect(() => {
+    const stop = new AbortController()
+    readPage(`logs/${task}?lines=${2 * lastLines}`, stop.signal).then(
+      ({ rows, notices = [] }) => {
+        const texts = rows.slice(-lastLines).map(({ text }) => (text.length > 500 ? `${text.slice(0, 500)}…` : text))
+        setText(texts.join('\n').trimEnd() || ['No line of this task was found.', ...notices].join('\n'))
+      },
+      (error: Error) => stop.signal.aborted || setText(`The last lines cannot be read: ${error.message}`),
+    )
+    return () => stop.abort()
+  }, [task])
+  return <div class="log last-lines">{text}</div>
+}

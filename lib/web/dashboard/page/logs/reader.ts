@@ -1,0 +1,205 @@
+/** Loads the pages of one search as the reader scrolls, and follows its end. */
+import { markOf, type Stretch, trimmed, withNewRows } from '../../log-view.js'
+import type { LogBatch, LogRow } from '../../protocol.js'
+import { queryOf } from '../address.js'
+import { NotAdmitted, readStream } from '../connection.js'
+
+/** A search, as a page's address holds it. Times are in ISO 8601. */
+export interface LogSearch {
+  readonly grep?: string
+  readonly stream?: string
+  /** A slot such as `2`, or one attempt in it such as `2.7`. */
+  readonly task?: string
+  /** A key of `periods`. */
+  readonly last?: string
+  readonly since?: string
+  readonly until?: string
+  /** Shows the lines around this time, and points out the one that `line` marks. */
+  readonly at?: string
+  readonly line?: string
+}
+
+export const periods = new Map([
+  ['5m', { label: 'Last 5 minutes', ms: 300_000 }],
+  ['1h', { label: 'Last hour', ms: 3_600_000 }],
+  ['1d', { label: 'Last day', ms: 86_400_000 }],
+])
+
+type Side = 'earlier' | 'later'
+type Query = Parameters<typeof queryOf>[0]
+
+/** A search costs every node some work, so one that has failed is not repeated at once. */
+const retryMs = 3_000
+const noticesMax = 20
+/** A download is put together in the browser's memory. */
+const downloadBytesMax = 256 * 1024 * 1024
+
+const msOf = (time = ''): number | undefined => Date.parse(time) || undefined
+
+export class LogReader {
+  stretch: Stretch
+  /** The row that stays in its place on the screen. Without one, the view keeps to the end. */
+  reading: LogRow | undefined
+  /** The row that the address points at. */
+  target: LogRow | undefined
+  notices: readonly string[] = []
+  fault = ''
+  /** The first page has arrived. */
+  isReady = false
+  isLive = false
+  readonly loading = new Set<Side>()
+  readonly #search: LogSearch
+  readonly #pathOf: (query: Query) => string
+  readonly #changed: () => void
+  readonly #requests = new Map<Side | 'download', AbortController>()
+
+  constructor(services: readonly string[], search: LogSearch, changed: () => void) {
+    const { grep, stream, task, last = '' } = search
+    const refs = services.map((id) => (task ? `${id}.${encodeURIComponent(task)}` : id))
+    const period = periods.get(last)
+    const filter = { grep, stream, since: period ? Date.now() - period.ms : msOf(search.since), until: msOf(search.until) }
+    const atMs = msOf(search.at)
+    this.stretch = { rows: [], laterMs: atMs }
+    this.#pathOf = (query) => `logs/${refs.join()}${queryOf({ ...filter, ...query })}`
+    this.#search = search
+    this.#changed = changed
+  }
+
+  /** Returns the function that stops it. A hidden tab holds no stream, because a browser opens only six connections to a server. */
+  start(): () => void {
+    const adapt = (): void => {
+      if (document.hidden) this.#detach()
+      else if (!this.isReady || this.reading === undefined) this.#open()
+      this.#changed()
+    }
+    adapt()
+    document.addEventListener('visibilitychange', adapt)
+    return () => {
+      document.removeEventListener('visibilitychange', adapt)
+      for (const request of this.#requests.values()) request.abort()
+    }
+  }
+
+  /** Loads the next page on that side, if there is one. */
+  load(side: Side): void {
+    const edgeMs = this.stretch[`${side}Ms`]
+    if (edgeMs === undefined || this.loading.has(side)) return
+    void this.#request(side, side === 'later' ? { since: edgeMs, forward: 1, follow: 1 } : { until: edgeMs }, (page, nextMs) => {
+      const { stretch } = this
+      // The lines beside this page were dropped while it was on its way.
+      if (stretch[`${side}Ms`] !== edgeMs) return this.#cancel(side)
+      const rows = stretch.rows.filter(({ atMs }) => (side === 'later' ? atMs < edgeMs : atMs > edgeMs))
+      this.stretch = { ...stretch, rows: side === 'later' ? [...rows, ...page] : [...page, ...rows], [`${side}Ms`]: nextMs }
+    })
+  }
+
+  /** Goes to the newest lines, and stays with them. */
+  toEnd(): void {
+    this.reading = undefined
+    if (this.isLive) return void this.#changed()
+    void this.#request('later', { follow: 1 }, (rows, earlierMs) => {
+      this.#cancel('earlier')
+      this.stretch = { rows, earlierMs }
+      this.notices = []
+    })
+  }
+
+  /** Every line of the search, after the notices of what is missing. */
+  async download(textOf: (row: LogRow) => string, progress: (lines: number) => void): Promise<Blob> {
+    const [stop, parts, notices] = [new AbortController(), [] as Blob[], new Set<string>()]
+    this.#requests.set('download', stop)
+    let [until, lines] = [msOf(this.#search.until), 0]
+    do {
+      const batch = await readPage(this.#pathOf({ until, lines: 10_000 }), stop.signal)
+      parts.unshift(new Blob([batch.rows.map(textOf).join('')]))
+      for (const notice of batch.notices ?? []) notices.add(notice)
+      lines += batch.rows.length
+      progress(lines)
+      until = batch.page?.nextMs
+    } while (until !== undefined && parts.reduce((sum, { size }) => sum + size, 0) < downloadBytesMax)
+    if (until !== undefined) notices.add(`a download holds 256 MiB; lines up to ${new Date(until).toISOString()} are left out`)
+    return new Blob([...Array.from(notices, (text) => `[skein] ${text}\n`), ...parts], { type: 'text/plain' })
+  }
+
+  #open(): void {
+    const atMs = msOf(this.#search.at)
+    if (atMs === undefined || this.isReady) return void this.toEnd()
+    void this.#request('earlier', { until: atMs }, (rows, earlierMs) => {
+      this.stretch = { rows, earlierMs, laterMs: atMs + 1 }
+      this.target = rows.find((row) => row.atMs === atMs && markOf(row) === this.#search.line)
+      // Without an earlier line, a row with only the time holds the place.
+      this.reading = this.target ?? rows.at(-1) ?? { atMs, task: '', node: '', stream: 'stdout', text: '' }
+      this.load('later')
+    })
+  }
+
+  /** Never rejects. */
+  async #request(side: Side, query: Query, place: (rows: readonly LogRow[], nextMs: number | undefined) => void): Promise<void> {
+    this.#cancel(side)
+    const stop = new AbortController()
+    this.#requests.set(side, stop)
+    this.loading.add(side)
+    this.#changed()
+    const received = (batches: LogBatch[]): void => {
+      const { page, rows } = batches[0] as LogBatch
+      if (page !== undefined) {
+        this.loading.delete(side)
+        this.isReady = true
+        this.isLive ||= page.isLive
+        this.fault = ''
+        place(rows, page.nextMs)
+      }
+      if (!stop.signal.aborted) this.#add(batches)
+      this.#changed()
+    }
+    try {
+      await readStream(this.#pathOf(query), { received }, stop.signal)
+      if (this.loading.has(side)) throw new Error('the connection ended')
+      if (side === 'later') this.isLive = false
+    } catch (error) {
+      if (stop.signal.aborted || error instanceof NotAdmitted) return
+      this.fault = `Trying again: ${(error as Error).message}`
+      this.#retry(side)
+    }
+    this.#changed()
+  }
+
+  #retry(side: Side): void {
+    if (side === 'later') this.#detach()
+    const wait = new AbortController()
+    this.#requests.set(side, wait)
+    this.loading.add(side)
+    setTimeout(() => {
+      if (wait.signal.aborted) return
+      this.loading.delete(side)
+      if (!this.isReady || (side === 'later' && this.reading === undefined)) this.#open()
+      else this.load(side)
+    }, retryMs)
+  }
+
+  #add(batches: readonly LogBatch[]): void {
+    const added = batches.flatMap(({ page, rows }) => (page ? [] : rows))
+    this.notices = [...new Set([...this.notices, ...batches.flatMap(({ notices = [] }) => notices)])].slice(-noticesMax)
+    this.stretch = trimmed({ ...this.stretch, rows: withNewRows(this.stretch.rows, added) }, this.reading)
+    if (this.isLive && this.stretch.laterMs !== undefined) this.#cancel('later')
+  }
+
+  /** Stops following. The last millisecond may be incomplete, so the next page begins with it. */
+  #detach(): void {
+    if (this.isLive) this.stretch = { ...this.stretch, laterMs: this.stretch.rows.at(-1)?.atMs ?? msOf(this.#search.at) }
+    this.#cancel('later')
+  }
+
+  #cancel(side: Side): void {
+    this.#requests.get(side)?.abort()
+    this.loading.delete(side)
+    if (side === 'later') this.isLive = false
+  }
+}
+
+export async function readPage(path: string, signal: AbortSignal): Promise<LogBatch> {
+  const batches: LogBatch[] = []
+  await readStream<LogBatch>(path, { received: (some) => batches.push(...some) }, signal)
+  if (batches[0] === undefined) throw new Error('the connection ended')
+  return batches[0]
+}
