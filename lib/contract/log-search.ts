@@ -1,6 +1,6 @@
 /** Matches lines of logs, and bounds how many of them an answer holds. Nodes and the leader share it. Pure. */
 import type { UnitLogLine } from '../drivers/driver.js'
-import { jsonLine, jsonText, plainText, TraceFinder } from './log-text.js'
+import { jsonLine, jsonText, mayShow, piecesMax, plainText, TraceFinder } from '../model/log-text.js'
 import type { LogRequest } from './logs.js'
 
 export interface LogLimit {
@@ -10,8 +10,6 @@ export interface LogLimit {
 
 /** A search yields at most this much. The leader holds the answer in memory, to sort it. */
 export const searchLimit: LogLimit = { lines: 10_000, chars: 16 * 1024 * 1024 }
-/** A longer line is matched in parts of this many pieces, 1 MiB, so that a task without line breaks cannot fill the memory. */
-export const piecesMax = 64
 
 /** Lines can pass from a driver to a reader without any I/O. After this many, the event loop gets a turn. */
 export const linesPerTurn = 500
@@ -36,13 +34,13 @@ export function textTest({ grep = '', ignoreCase }: LogFilter, of: 'line' | 'lin
   // Upper case, because the lower case of a Greek sigma depends on its place in the word.
   const folded = (text: string): string => (ignoreCase ? text.toUpperCase() : text)
   const wanted = folded(grep)
-  const words = (grep.match(/\w+/g) ?? []).map(folded)
+  const words = (grep.match(/\w+/g) ?? []).map((word) => mayShow(folded(word)))
   return (text) => {
     const plain = plainText(text)
     const seen = folded(plain)
     if (seen.includes(wanted) || (plain !== text && folded(text).includes(wanted))) return true
     // JSON does not escape these words, so few lines have to be parsed.
-    if (!seen.includes('{') || !words.every((word) => seen.includes(word))) return false
+    if (!seen.includes('{') || !words.every((isIn) => isIn(seen))) return false
     if (of === 'lines') return true
     const json = jsonLine(plain)
     return json !== undefined && folded(jsonText(json)).includes(wanted)

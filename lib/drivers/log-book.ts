@@ -205,9 +205,10 @@ export function gapRecord(records: Uint8Array): Uint8Array {
 }
 
 /** The header of the record that begins at `offset`. */
-export function recordAt(records: Buffer, offset: number): { readonly atMs: number; readonly continues: boolean } {
+export function recordAt(records: Buffer, offset: number) {
   const atMs = Date.parse(records.toString('latin1', offset, offset + 24)) || 0
-  return { atMs, continues: records[offset + headChars - 1] === goesOn }
+  const isIndented = [0x09, 0x20].includes(records[offset + headChars] ?? 0)
+  return { atMs, continues: records[offset + headChars - 1] === goesOn, isIndented }
 }
 
 function fileOf(number: number): string {

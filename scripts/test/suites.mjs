@@ -16,7 +16,15 @@ const named = {
   mutants,
   bench: ['bench/'],
   prose: ['prose', 'raft/readme', 'overlay/readme'],
-  release: [...moreSeeds, ...mutants, 'pairs/all/', 'deploys/more-seeds', 'cluster/thread/chaos-all', ...restoreKills],
+  release: [
+    ...moreSeeds,
+    ...mutants,
+    'pairs/all/',
+    'deploys/more-seeds',
+    'system/dashboard-many-logs',
+    'cluster/thread/chaos-all',
+    ...restoreKills,
+  ],
 }
 
 /** `quick` is the pure part of `main`. */

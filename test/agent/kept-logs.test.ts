@@ -103,7 +103,7 @@ t.test('a search finds the text that a person sees, and with traces the whole tr
     [coloured, json, ...trace, 'next', '  other'].map((text, n) => lineOf(text, n)),
   )
   for (const grep of ['ERROR payment', '[31m']) t.same(await texts({ grep }), [coloured])
-  for (const grep of ['level=50', 'café "A" req.id=7', '"id": 7']) t.same(await texts({ grep }), [json])
+  for (const grep of ['level=50', 'error caf', 'café "A" req.id=7', '"id": 7']) t.same(await texts({ grep }), [json])
   for (const grep of ['boom', 'at pay']) t.same(await texts({ grep, traces: true }), trace)
   t.same(await texts({ grep: 'boom' }), trace.slice(0, 1))
   t.same(await texts({ grep: 'level=7' }), [])
@@ -114,6 +114,13 @@ t.test('a long line matches across its pieces, also where a segment is full, and
   const long = `${'x'.repeat(16 * 1024 - 3)}needle${'y'.repeat(50_000)}`
   await write(`${web}.1.1`, [...flood(60), lineOf(long, 100), lineOf('after', 101)])
   t.equal((await texts({ grep: 'needle' })).join(''), long)
+})
+
+t.test('a trace stays whole where a segment is full', async (t) => {
+  const { write, texts } = nodeOn(segmentsInMemory(), { bytesMax: mib })
+  const trace = ['boom', ...Array.from({ length: 20 }, () => '  at'.padEnd(500, 'x'))]
+  await write(`${web}.1.1`, [...flood(60), ...trace.map((text) => lineOf(text, 100))])
+  t.same(await texts({ grep: 'boom', traces: true }), trace)
 })
 
 t.test('a search that matches everything yields the newest lines, says so, and leaves old segments unread', async (t) => {

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { LogPosition } from '../../lib/contract/log-position.js'
 import type { LogRequest } from '../../lib/contract/logs.js'
+import { LogPosition } from '../../lib/model/log-position.js'
 
 interface Line {
   readonly task: string

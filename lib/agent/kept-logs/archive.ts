@@ -4,9 +4,9 @@ import { messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import type { Logger } from '../../base/logger.js'
 import { setImmediate } from '../../base/timers.js'
-import { piecesMax } from '../../contract/log-search.js'
 import { lineBytesMax } from '../../drivers/line-splitter.js'
 import { gapRecord, recordAt } from '../../drivers/log-book.js'
+import { piecesMax } from '../../model/log-text.js'
 import type { Segment, SegmentStore } from './segments.js'
 
 export interface LogRetention {
@@ -267,11 +267,11 @@ function deletedEarlierMs({ segments, lastNumber }: Share): number {
   return left.length < lastNumber ? left.reduce((ms, { lastMs }) => Math.min(ms, lastMs), Infinity) : 0
 }
 
-/** The end of the first whole line that reaches `roomBytes`. */
+/** The end of the first whole line that reaches `roomBytes`, with the indented lines of its stack trace. */
 function cutOf(records: Buffer, roomBytes: number): number {
   let end = records.indexOf(newline, Math.max(0, Math.floor(roomBytes) - 1)) + 1 || records.length
   for (let pieces = 1; pieces < piecesMax && end < records.length; pieces++) {
-    if (!recordAt(records, records.lastIndexOf(newline, end - 2) + 1).continues) break
+    if (!recordAt(records, end).isIndented && !recordAt(records, records.lastIndexOf(newline, end - 2) + 1).continues) break
     end = records.indexOf(newline, end) + 1
   }
   return end

@@ -7,20 +7,20 @@ import { Channel } from '../../base/channel.js'
 import { isSkeinError } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import type { Cluster } from '../../contract/cluster.js'
-import { LogPosition } from '../../contract/log-position.js'
-import { piecesMax, searchLimit, sizeOf } from '../../contract/log-search.js'
-import { plainText } from '../../contract/log-text.js'
 import type { LogLine, LogSearchOptions } from '../../contract/logs.js'
+import { LogPosition } from '../../model/log-position.js'
+import { piecesMax, plainText } from '../../model/log-text.js'
 import { invalidOption } from '../../model/options.js'
-import { type LogBatch, type LogRow, logPageLines } from './protocol.js'
+import type { LogBatch, LogRow } from './protocol.js'
 
 type Source = (options: LogSearchOptions) => AsyncIterable<LogLine>
 
 /** Each search asks every node, and its answer is held in memory. */
 const searchesAtOnce = 8
+const pageLines = 1_000
 const servicesMax = 500
-/** When this much waits for a slow page, reading from the nodes pauses. */
-const waitingCharsMax = 256 * 1024
+/** When this many lines wait for a slow page, reading from the nodes pauses. */
+const waitingMax = 200
 
 /**
  * @param refs The ids of services or tasks, with commas between them. `SERVICE.SLOT` is every attempt in a slot.
@@ -45,7 +45,7 @@ export async function* logRows(
   )
   if (sources.length > servicesMax) throw invalidOption('services', `expected at most ${servicesMax}`, sources.length)
   setMaxListeners(0, signal) // each source adds a listener
-  const count = Math.min(Number(query.get('lines')) || logPageLines, searchLimit.lines)
+  const count = Number(query.get('lines')) || pageLines
   const sign = query.has('forward') ? 1 : -1
   const { lines, notices, nextMs } = await pageOf(sources, grep ?? '', count, sign)
   const joiner = new Joiner()
@@ -98,7 +98,7 @@ async function* following(sources: readonly Source[], page: readonly LogRow[], s
   const isNew = (row: LogRow): boolean => position.isNew({ ...row, at: new Date(row.atMs) })
   for (const row of page) if (!row.isOpen) isNew(row)
   const since = new Date(position.request().sinceMs)
-  const [lines, joiner] = [new Channel<LogLine>(waitingCharsMax, sizeOf), new Joiner()]
+  const [lines, joiner] = [new Channel<LogLine>(waitingMax, () => 1), new Joiner()]
   const pump = async (source: Source): Promise<void> => {
     for await (const line of source({ follow: true, since })) await lines.push(line)
   }
@@ -112,6 +112,9 @@ async function* following(sources: readonly Source[], page: readonly LogRow[], s
       else if (line.notice && line.notice !== 'deleted') yield { rows, notices: [wordsOf(line)] }
     }
     await pumps
+  } catch (error) {
+    // The task is gone, and has left no line.
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
   } finally {
     end()
   }

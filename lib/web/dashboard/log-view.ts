@@ -1,5 +1,5 @@
 /** Decides which lines the log page holds, and in which order it shows them. Pure. */
-import { TraceFinder } from '../../contract/log-text.js'
+import { TraceFinder } from '../../model/log-text.js'
 import type { LogRow, Tone } from './protocol.js'
 
 /** All lines between two times, oldest first. */
@@ -68,11 +68,7 @@ export function markOf({ task, text }: LogRow): string {
   return (hash >>> 0).toString(36)
 }
 
-/** pino and Bunyan write the levels 10 to 60. */
-const numberedLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal']
-
-export function levelOf(value: string): { readonly name: string; readonly tone: Tone } {
-  const name = numberedLevels[Number(value) / 10 - 1] ?? value.toLowerCase()
-  if (/^(?:err|fatal|crit|d?panic|alert|emerg|severe)/.test(name)) return { name, tone: 'bad' }
-  return { name, tone: name.startsWith('warn') ? 'warn' : /^(?:info|notice)/.test(name) ? 'busy' : 'off' }
+export function toneOfLevel(word: string): Tone {
+  if (/^(?:err|fatal|crit|d?panic|alert|emerg|severe)/i.test(word)) return 'bad'
+  return /^warn/i.test(word) ? 'warn' : /^(?:info|notice)/i.test(word) ? 'busy' : 'off'
 }

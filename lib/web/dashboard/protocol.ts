@@ -105,6 +105,8 @@ export interface ProblemRow {
   readonly remedy: string
   readonly sinceMs?: number
   readonly isOld?: boolean
+  /** Why the cluster cannot tell whether the problem lasts. */
+  readonly unknown?: string
   /** The id of the service or node that has the problem. */
   readonly subject?: string | undefined
   /** The ids of the subject, and of the services that suffer from the problem. */
@@ -179,8 +181,6 @@ export interface LogBatch {
   /** Marks the first item. `nextMs` is the `until` or `since` of the next page, if there is one. With `isLive`, new lines follow. */
   readonly page?: { readonly nextMs: number | undefined; readonly isLive: boolean }
 }
-
-export const logPageLines = 1_000
 
 export interface VersionRow {
   readonly version: number

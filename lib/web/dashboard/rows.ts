@@ -1,7 +1,6 @@
 /** Turns the API's objects into the rows that the page shows. Pure. Variables and secrets are never copied. */
 import { commandText } from '../../base/command-text.js'
 import type { ClusterEvent } from '../../contract/events.js'
-import { plainText } from '../../contract/log-text.js'
 import type { Node } from '../../contract/nodes.js'
 import type { ProblemList } from '../../contract/problems.js'
 import type { Rollout, Service } from '../../contract/service-state.js'
@@ -10,6 +9,7 @@ import type { Task } from '../../contract/tasks.js'
 import { abilitiesOf, driverOf, isContainer } from '../../model/driver-abilities.js'
 import { clipped } from '../../model/event.js'
 import { hiddenValue, isPrivateLabel } from '../../model/hidden.js'
+import { plainText } from '../../model/log-text.js'
 import { modeName } from '../../model/mode.js'
 import { qualifiedName } from '../../model/namespace.js'
 import { isUnderWay } from '../../model/rollout.js'
@@ -177,9 +177,12 @@ export function eventRow(event: ClusterEvent): EventRow {
   return { id: String(id), atMs: at.getTime(), kind, name, action, detail, by, lines: lines.map(plainText) }
 }
 
-export function problemRows({ items, omitted }: ProblemList): ProblemRow[] {
+export function problemRows({ items, omitted, unchecked = [] }: ProblemList): ProblemRow[] {
   const rows = items.map(
-    ({ id, severity, title, detail, remedy, since, stale = false, service, node, affects = [], crash }, rank): ProblemRow => {
+    (
+      { id, severity, title, detail, remedy, since, stale = false, service, node, affects = [], crash, unknown },
+      rank,
+    ): ProblemRow => {
       const about = [service, node, ...affects].filter((each) => each !== undefined)
       return {
         id,
@@ -192,10 +195,18 @@ export function problemRows({ items, omitted }: ProblemList): ProblemRow[] {
         isOld: stale,
         subject: service ?? node,
         about,
+        ...(unknown && { unknown }),
         ...(crash && { crash: crash.task }),
       }
     },
   )
+  if (unchecked.length > 0)
+    rows.push({
+      ...remarkRow(rows.length, 'Not everything could be checked'),
+      id: 'unchecked',
+      tone: 'off',
+      detail: unchecked.join('; '),
+    })
   return omitted === 0 ? rows : [...rows, remarkRow(rows.length, `${omitted} more problems are not listed`)]
 }
 

@@ -22,6 +22,10 @@ export async function noteLine(operator: Operator, actions: readonly Action[]): 
   return async () => {
     if (line === undefined) return
     const found = await search(line.text, '--since', line.at, '--until', line.at)
+    // A release or a level without `--head` gives no answer.
+    const first = await search(line.text, '--since', line.at, '--head', '1', '--coverage')
+    if (first?.some(({ at, notice }) => (notice ? notice !== 'tailed' : at === line.at)) === false)
+      throw new BrokenPromise('data', `--head skips the line of ${line.at} without a notice: ${JSON.stringify(first)}`)
     const times = found?.filter(({ task }) => task === line.task).length
     if (times === 1) return operator.story.tell(`  the logs still have "${line.text}" of ${line.task}`)
     throw new BrokenPromise('data', `${line.task} wrote "${line.text}" at ${line.at}; a search finds ${JSON.stringify(found)}`)

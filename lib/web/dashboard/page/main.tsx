@@ -40,7 +40,7 @@ function Dashboard({ identity }: { identity: Identity }) {
     usage: useMemo(() => new Map(cluster.usage?.map((row) => [row.id, row])), [cluster.usage]),
     ...{ tasks, events, problems, propose },
   }
-  const count = problems?.length ?? 0
+  const count = problems?.filter(({ tone }) => tone !== 'off').length ?? 0
   return (
     <SiteContext.Provider value={site}>
       <header class="row">

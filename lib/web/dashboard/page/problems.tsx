@@ -35,7 +35,7 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
   return (
     <div class="problems">
       <Panel title="Needs attention">
-        {shown.map(({ id, tone, title, detail, remedy, sinceMs, isOld, subject, about, crash }) => (
+        {shown.map(({ id, tone, title, detail, remedy, sinceMs, isOld, subject, about, crash, unknown }) => (
           <div key={id} class={`notice ${isOld ? 'off' : tone}`}>
             <div class="row">
               {linked(title, hrefTo(subject))}
@@ -45,6 +45,7 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
               </small>
             </div>
             {detail}
+            {unknown && <span>Not known whether it lasts: {unknown}</span>}
             {crash && <LastLines task={crash} />}
             <small>{remedy}</small>
             <LogLinks about={about} crash={crash} sinceMs={sinceMs} />

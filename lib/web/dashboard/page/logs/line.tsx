@@ -1,7 +1,7 @@
 /** One row of a log. Whatever a task wrote becomes text nodes only. */
 import { useMemo, useState } from 'preact/hooks'
-import { type Field, type JsonLine, jsonLine } from '../../../../contract/log-text.js'
-import { levelOf, markOf } from '../../log-view.js'
+import { type Field, isInline, type JsonLine, jsonLine, levelWord } from '../../../../model/log-text.js'
+import { markOf, toneOfLevel } from '../../log-view.js'
 import type { LogRow } from '../../protocol.js'
 import { day, timeOfDay } from '../format.js'
 import { colourOf } from '../parts.js'
@@ -16,14 +16,13 @@ export interface LineLook {
 
 /** The layout of a megabyte takes a browser most of a second, so a row shows this much until it is opened. */
 const shownMax = { chars: 1_000, traceChars: 8_000, fields: 12, marks: 20 }
-const timeName = /^(?:time|ts|@?timestamp|@t)$/
 
 export function Line(props: { row: LogRow; look: LineLook; isTrace: boolean; isTarget: boolean }) {
   const { row, look, isTrace, isTarget } = props
   return useMemo(() => {
     const { atMs, task, node, stream, text } = row
     const [name, at, json] = [look.nameOf(task), new Date(atMs).toISOString(), jsonLine(text)]
-    const tone = json?.level && levelOf(json.level[1]).tone
+    const tone = json?.level && toneOfLevel(levelWord(json.level))
     return (
       <div class={`line from-${stream} ${tone ?? ''} ${isTrace ? 'trace' : ''}`} aria-current={isTarget || undefined}>
         {!isTrace && (
@@ -52,13 +51,12 @@ function Json({ json: { level, message, fields }, text, look }: { json: JsonLine
   const searchFor = (field: Field): string =>
     look.hrefOf({ ...look.search, at: '', line: '', grep: field.join('=').slice(0, 256) })
   const traces = fields.filter(([, value]) => value.includes('\n')).slice(0, shownMax.fields)
-  // The row begins with the time already.
-  const short = fields.filter((field) => !traces.includes(field) && !timeName.test(field[0]))
+  const short = fields.filter(isInline)
   return (
     <>
       {level && (
         <a class="badge" href={searchFor(level)} title="Search for this level">
-          {levelOf(level[1]).name.slice(0, 12)}
+          {levelWord(level).slice(0, 12)}
         </a>
       )}
       <Text text={`${level ? ' ' : ''}${message}`} grep={grep} />

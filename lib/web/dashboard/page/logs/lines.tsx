@@ -1,4 +1,5 @@
 /** The scrolling box. It draws only the rows near the reader, and holds the reader's row still while others come and go. */
+import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { entriesOf, indexOf } from '../../log-view.js'
 import type { LogRow } from '../../protocol.js'
@@ -8,7 +9,8 @@ import type { LogReader } from './reader.js'
 /** Several screens. More rows make each batch of a flood slower to draw. */
 const drawnRows = 500
 
-export function Lines({ reader, look, redraw }: { reader: LogReader; look: LineLook; redraw: () => void }) {
+export function Lines(props: { reader: LogReader; look: LineLook; redraw: () => void; children?: ComponentChildren }) {
+  const { reader, look, redraw, children } = props
   const box = useRef<HTMLDivElement>(null)
   /** Where the reader's row stands in the box, and the last scroll position that is accounted for. */
   const place = useRef<{ row?: LogRow | undefined; offset: number; top: number }>({ offset: 0, top: 0 })
@@ -72,8 +74,9 @@ export function Lines({ reader, look, redraw }: { reader: LogReader; look: LineL
         <small class="coverage">
           {rows.length > 0 && `${coverageOf(reader)} ${look.search.grep ? 'A line’s time leads to the lines around it.' : ''}`}
         </small>
+        {children}
         {(reader.isLive || !isAtEnd) && rows.length > 0 && (
-          <button type="button" class="small end" onClick={isAtEnd ? hold : () => reader.toEnd()}>
+          <button type="button" class="small" onClick={isAtEnd ? hold : () => reader.toEnd()}>
             {isAtEnd ? 'Pause' : look.search.until ? 'To the end' : 'Follow'}
           </button>
         )}

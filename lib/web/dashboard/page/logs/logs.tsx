@@ -30,7 +30,6 @@ export function LogPage({ query, ...subject }: Subject & { query: string }) {
           {kind === 'logs' ? 'Service' : 'Stack'}
         </a>
         {stack && <a href={hrefOf('stack-logs', stack, { ...search, task: '' })}>Stack’s logs</a>}
-        <Download key={log.reader} {...log} name={name} />
       </Title>
       <Search
         search={search}
@@ -65,7 +64,7 @@ function useLog({ kind, name, services }: Subject, query: string) {
     const look: LineLook = { search, nameOf, hrefOf: (next) => hrefOf(kind, name, { ...next }) }
     const redraw = (): void => setDrawn({})
     const nameChars = Math.min(24, 2 + Math.max(...Array.from(names.values(), ({ length }) => length)))
-    return { reader: new LogReader(ids, search, redraw), look, redraw, nameChars }
+    return { reader: new LogReader(ids, search, redraw), look, redraw, name, nameChars }
   }, [ids.join(), query])
   useEffect(() => log.reader.start(), [log])
   return log
@@ -79,7 +78,9 @@ function Log({ nameChars, ...log }: ReturnType<typeof useLog>) {
           <Fault key={text} text={text} />
         ))}
       </div>
-      <Lines key={log.reader} {...log} />
+      <Lines key={log.reader} {...log}>
+        <Download {...log} />
+      </Lines>
     </div>
   )
 }

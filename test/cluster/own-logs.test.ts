@@ -1,9 +1,11 @@
+import '../support/short-watch.js'
 import { once } from 'node:events'
 import t from 'tap'
+import { systemClock } from '../../lib/base/system.js'
 import type { LogLine } from '../../lib/contract/logs.js'
 import { type InlineFunction, inlineDriver } from '../../lib/drivers/inline/inline-driver.js'
-import type { Place } from '../cluster/places.js'
-import { eventually, startCluster } from './support.js'
+import { found, type Place, realNetwork } from './places.js'
+import { eventually } from './support.js'
 
 const writers = new Map<string | undefined, (line: string) => void>()
 const talk: InlineFunction = async ({ log, args, signal }) => {
@@ -21,10 +23,11 @@ async function texts(lines: AsyncIterable<LogLine>): Promise<string[]> {
 
 t.test('an answer says what it leaves out, and a worker gives its own lines without a manager', async (t) => {
   const options = { drivers: [inlineDriver({ functions: { talk } })], logs: { bytesMax: 1024 ** 2 } }
-  const { client, managers, workers } = await startCluster(t, { managers: 1, workers: 1, options })
+  const { managers, workers } = await found(t, 1, 1, { network: realNetwork(systemClock), options })
   const [manager, worker] = [managers[0] as Place, (workers[0] as Place).peer]
+  const client = manager.peer
   await client.nodes.drain('m1')
-  await client.namespaces.create({ name: 'shop', allow: ['drivers'] })
+  await client.namespaces.create({ name: 'shop', allow: ['process'] })
   await client.services.create(specOf('web'), { wait: true })
   await client.services.create(specOf('chatty'), { wait: true })
   const foreign = await client.namespace('shop').services.create(specOf('till'), { wait: true })

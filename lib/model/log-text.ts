@@ -1,5 +1,8 @@
 /** A line of a log as a person reads it. The nodes' search and the dashboard share these rules. Pure. */
 
+/** A longer line is matched in parts of this many pieces, 1 MiB, so that a task without line breaks cannot fill the memory. */
+export const piecesMax = 64
+
 /** Control sequences, control strings and other escapes (ECMA-48 §5.3 to §5.6), single controls, and marks that reorder text. */
 const codes =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it finds
@@ -55,9 +58,30 @@ function fieldsOf(object: object, above: readonly string[]): Field[] {
   })
 }
 
-/** The form in which a search finds a JSON line, beside its raw text: `level=error refused order=7`. */
+/** pino and Bunyan write the levels 10 to 60. */
+const numberedLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal']
+
+export function levelWord([, value]: Field): string {
+  return numberedLevels[Number(value) / 10 - 1] ?? value
+}
+
+/** Whether a field is shown beside the message. A row has its time already, and a value of several lines stands below it. */
+export function isInline([name, value]: Field): boolean {
+  return !/^(?:time|ts|@?timestamp|@t)$/.test(name) && !value.includes('\n')
+}
+
+/** The form in which a search finds a JSON line, beside its raw text: `error refused order=7`, and the other fields below. */
 export function jsonText({ level, message, fields }: JsonLine): string {
-  return [level?.join('='), message, ...fields.map((field) => field.join('='))].join(' ')
+  const row = [level && levelWord(level), message, ...fields.filter(isInline).map((field) => field.join('='))]
+  const others = [level, ...fields.filter((field) => !isInline(field))]
+  return [row.filter(Boolean).join(' '), ...others.map((field) => field?.join('='))].join('\n')
+}
+
+/** A quick test of raw JSON. If it fails, `jsonText` lacks this word of ASCII letters and digits. */
+export function mayShow(word: string): (json: string) => boolean {
+  const tens = numberedLevels.flatMap((name, at) => (name.includes(word.toLowerCase()) ? at + 1 : []))
+  const asNumber = new RegExp(`": ?"?[${tens.join('')}]0\\b`)
+  return (json) => json.includes(word) || (tens.length > 0 && asNumber.test(json))
 }
 
 /** A program writes a trace at once. These bounds keep indented output from becoming one endless trace. */

@@ -1,0 +1,3 @@
+import { testLogPage } from './log-page.js'
+
+testLogPage(100_000)
