@@ -31,7 +31,8 @@ export function Lines(props: { reader: LogReader; look: LineLook; redraw: () => 
     redraw()
   }
   const noteScroll = (): void => {
-    const { scrollTop, scrollHeight, clientHeight } = box.current!
+    if (box.current === null) return // the report came after the page was left
+    const { scrollTop, scrollHeight, clientHeight } = box.current
     if (Math.abs(scrollTop - place.current.top) < 1) return
     hold()
     const below = scrollHeight - scrollTop - clientHeight
