@@ -173,7 +173,7 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
       mode: { replicas: 3_000 },
       placement: { constraints: ['node.labels.gpu == yes'] },
     })
-    await panel('Needs attention').getByRole('link', { name: /big/ }).press('Enter')
+    await panel('Needs attention').getByRole('link', { name: /^big/ }).press('Enter')
     await panel('Tasks').getByText('Show more (2990 left)').waitFor()
     t.match(await panel('Needs attention').textContent(), /gpu|constraint/)
     t.ok((await page.locator('*').count()) < 1_000)
