@@ -10,7 +10,7 @@ import { type AppCalls, cell, type Notice, type Ports, type ThreadCalls, type Ur
 import { spawn, threadDied } from './spawn.js'
 import { pack, unpack } from './values.js'
 
-/** A question blocks the app for this long at most. With less, a thread that is only busy would lose its leases. */
+/** A silent thread blocks the app for this long at most. With less, a thread that is only busy would lose its leases. */
 const answerMsMax = 10_000
 /** The wait is counted in slices, so that a pause of the whole process does not use it up. */
 const sliceMs = 100
@@ -30,6 +30,8 @@ export class Thread {
   readonly #ended = new AbortController()
   #lastId = 0
   #questions = 0
+  /** How long the app has waited for the open question. */
+  #waitedMs = 0
 
   /** @throws {SkeinError} ERR_SKEIN_MODULE_MISSING, ERR_SKEIN_THREAD_FAILED */
   constructor(logger: Logger, o: { readonly hangMs: number; readonly hasLogger: boolean }) {
@@ -60,21 +62,31 @@ export class Thread {
     throw this.ended.reason ?? new SkeinError('ERR_SKEIN_THREAD_FAILED', "skein's thread does not answer", { what: 'silent' })
   }
 
-  /** Like `ask`, but undefined if the thread has ended or is silent. While an answer is overdue, no other question waits. */
+  /** Like `ask`, but undefined if the thread has ended or is silent. */
   tryAsk<M extends keyof ThreadCalls>(method: M, argument?: Argument<ThreadCalls[M]>, withinMs = answerMsMax) {
-    const [port, before] = [this.#ports.questions, this.#questions]
-    if (this.ended.aborted || Atomics.load(this.cells, cell.answers) !== before) return undefined
+    const port = this.#ports.questions
+    if (this.ended.aborted || !this.#awaitAnswer(withinMs)) return undefined
     receiveMessageOnPort(port) // drops an answer that came too late
     port.postMessage([method, pack(argument)])
-    this.#questions = (before + 1) | 0
-    // The wake-up for the previous answer can arrive now, so the count decides.
-    for (let leftMs = withinMs; Atomics.load(this.cells, cell.answers) === before; leftMs -= sliceMs) {
-      if (leftMs <= 0) return undefined
-      Atomics.wait(this.cells, cell.answers, before, sliceMs)
-    }
+    this.#questions++
+    if (!this.#awaitAnswer(withinMs)) return undefined
     const [outcome, value] = receiveMessageOnPort(port)?.message ?? []
     if (outcome === 'threw') throw unpack(value)
-    return outcome === undefined ? undefined : { value: unpack(value) as Answer<ThreadCalls[M]> }
+    if (outcome === 'returned') return { value: unpack(value) as Answer<ThreadCalls[M]> }
+    this.catchUp() // a dying thread wakes the app without an answer
+    return undefined
+  }
+
+  /** True once no question is open. */
+  #awaitAnswer(withinMs: number): boolean {
+    for (const limitMs = Math.min(this.#waitedMs + withinMs, answerMsMax); ; this.#waitedMs += sliceMs) {
+      const answers = Atomics.load(this.cells, cell.answers)
+      if (((this.#questions - answers) | 0) <= 0) break
+      if (this.#waitedMs >= limitMs) return false
+      Atomics.wait(this.cells, cell.answers, answers, sliceMs)
+    }
+    this.#waitedMs = 0
+    return true
   }
 
   /** Takes the urgent messages that wait, without a turn of the event loop. */
@@ -93,7 +105,7 @@ export class Thread {
   provesAlive(untilMs: number): boolean {
     const nowMs = systemClock.now()
     if (((nowMs - Atomics.load(this.cells, cell.beatMs)) | 0) < deathGraceMs / 2) return true
-    return this.tryAsk('ping', undefined, Math.min(untilMs - nowMs, answerMsMax)) !== undefined
+    return this.tryAsk('ping', undefined, untilMs - nowMs) !== undefined
   }
 
   /** Never rejects. Idempotent. */

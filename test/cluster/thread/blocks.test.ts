@@ -56,6 +56,14 @@ t.test('a peer and a client, blocked', async (t) => {
     await evicted
   })
 
+  await t.test('see a cancel', async (t) => {
+    const { queue, job } = await runningJob(peer)
+    const cancelled = queue.cancel(job.id)
+    await sent()
+    t.ok(blockUntil(() => job.signal.aborted))
+    await cancelled
+  })
+
   await t.test('see a thread that ends without a word', async (t) => {
     const [lock, [worker]] = [await client.locks.acquire('c', { leaseMs: 4_000 }), (await spawned) as [Worker]]
     void worker.terminate()

@@ -1,12 +1,16 @@
 import { deepStrictEqual } from 'node:assert'
+import { MessageChannel } from 'node:worker_threads'
 import fc from 'fast-check'
 import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { systemClock } from '../../../lib/base/system.js'
+import { Channel } from '../../../lib/peer/thread/channel.js'
 import { watchHangs } from '../../../lib/peer/thread/hang-watch.js'
+import { Host } from '../../../lib/peer/thread/host.js'
 import { Outbox } from '../../../lib/peer/thread/outbox.js'
 import type { Notice } from '../../../lib/peer/thread/protocol.js'
+import { RemoteCaller } from '../../../lib/peer/thread/remote-caller.js'
 import { pack, packError, unpack } from '../../../lib/peer/thread/values.js'
 
 const crossed = (value: unknown): unknown => unpack(structuredClone(pack(value)))
@@ -70,5 +74,30 @@ t.test('an app hangs once a ping is unanswered for hangMs, and runs again with t
     answer.resolve()
     await answer.promise
     t.same(states.splice(0), expected)
+  }
+})
+
+t.test('a stream runs only so far ahead of its reader, keeps its order, and ends with the reader', async (t) => {
+  const { port1, port2 } = new MessageChannel()
+  t.teardown(() => port1.close())
+  const host = new Host({ ports: { calls: port2 } } as never)
+  const caller = new RemoteCaller({ channel: new Channel(port1), nextId: () => 1 } as never)
+  for (const [size, aheadMax] of [
+    [1, 256],
+    [300_000, 4],
+  ] as const) {
+    let [made, read, ahead, pumped] = [0, 0, 0, Promise.resolve()]
+    async function* source() {
+      for (;;) yield { at: made++, bytes: new Uint8Array(size) }
+    }
+    for await (const { at } of caller.read<{ at: number }>(
+      undefined,
+      (id, signal) => (pumped = host.pump(id, source(), signal)),
+    )) {
+      ahead = Math.max(ahead, made - read)
+      if (at !== read++ || read > 3 * aheadMax) break
+    }
+    await pumped
+    t.same([read, ahead], [3 * aheadMax + 1, aheadMax])
   }
 })
