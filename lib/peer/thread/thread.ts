@@ -11,9 +11,9 @@ import { spawn, threadDied } from './spawn.js'
 import { pack, unpack } from './values.js'
 
 /** A silent thread blocks the app for this long at most. With less, a thread that is only busy would lose its leases. */
-const answerMsMax = 10_000
+export const answerMsMax = 10_000
 /** The wait is counted in slices, so that a pause of the whole process does not use it up. */
-const sliceMs = 100
+const sliceMs = 20
 
 export class Thread {
   readonly channel: Channel<AppCalls, ThreadCalls>

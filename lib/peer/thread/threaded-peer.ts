@@ -17,7 +17,10 @@ import type { Dashboard, Peer, PeerEvents } from '../types.js'
 import type { Facts, Readings } from './protocol.js'
 import { RemoteCaller } from './remote-caller.js'
 import { remoteClients, remoteEndpoints } from './remote-endpoints.js'
-import { Thread } from './thread.js'
+import { answerMsMax, Thread } from './thread.js'
+
+/** An idle thread answers in a fraction of a millisecond. */
+const factsWithinMs = 20
 
 /** @param network For tests: the URL of a module whose export `network` is a `PeerNetwork`. */
 export async function createPeerInThread(given: PeerOptions, hangMs: number, network?: string): Promise<Peer> {
@@ -66,6 +69,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
   #leadsInEvent: boolean | undefined
   #isStopping = false
   #hasLeft = false
+  #busySinceMs: number | undefined
   #stopSampling: (() => void) | undefined
 
   constructor(thread: Thread, options: ResolvedPeerOptions, readings: Readings) {
@@ -77,7 +81,10 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     this.#endpoints = remoteEndpoints(thread, caller, clients)
     const [self, mayLead] = [() => ({ node: this.id }), () => this.#facts.mayLead]
     this.#app = new AppSide({ ...caller.world, self, mayLead, refusesMachines: true })
-    thread.onLeads = (term) => this.#app.leadsIn(term)
+    thread.onLeads = (term) => {
+      this.#remember({ leading: term !== undefined })
+      this.#app.leadsIn(term)
+    }
     thread.onNotice = (notice) => {
       if (notice.type === 'task left') clients.pool.leave(notice.task)
       if (notice.type === 'event') this.#tell(notice.event, notice.value)
@@ -122,16 +129,29 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     return dashboard && { ...dashboard, link: (o) => this.#thread.ask('link', o) }
   }
 
+  /** Health routes read these at each request. While the thread is busy, they get the last known facts without a wait. */
   get #facts(): Facts {
-    return (
-      this.#thread.tryAsk('facts')?.value ?? {
-        ...this.#last.facts,
-        leading: false,
-        isReady: false,
-        isLive: false,
-        mayLead: false,
-      }
-    )
+    const thread = this.#thread
+    const facts = this.#busySinceMs === undefined ? thread.tryAsk('facts', undefined, factsWithinMs)?.value : undefined
+    if (facts !== undefined) return this.#remember(facts)
+    thread.catchUp()
+    if (this.#busySinceMs === undefined) void this.#awaitFacts()
+    const isOverdue = systemClock.now() - (this.#busySinceMs ?? 0) > answerMsMax
+    if (!thread.ended.aborted && !isOverdue) return this.#last.facts
+    // The answer may only have been held up by a block of the app.
+    const down = { ...this.#last.facts, leading: false, isReady: false, isLive: false, mayLead: false }
+    return thread.tryAsk('facts', undefined, factsWithinMs)?.value ?? down
+  }
+
+  async #awaitFacts(): Promise<void> {
+    this.#busySinceMs = systemClock.now()
+    this.#remember(await this.#thread.channel.call('facts').catch(() => ({})))
+    this.#busySinceMs = undefined
+  }
+
+  #remember(facts: Partial<Facts>): Facts {
+    this.#last = { ...this.#last, facts: { ...this.#last.facts, ...facts } }
+    return this.#last.facts
   }
 
   ready(): boolean {
@@ -216,6 +236,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
 
   #tell(event: keyof PeerEvents, value: unknown): void {
     if (event === 'leader') this.#leadsInEvent = (value as PeerEvents['leader'][0]).leader === this.id
+    if (event === 'role') this.#remember({ role: (value as PeerEvents['role'][0]).role })
     this.#events.tell(event, value as never)
     this.#leadsInEvent = undefined
   }

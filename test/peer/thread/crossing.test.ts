@@ -80,8 +80,9 @@ t.test('an app hangs once a ping is unanswered for hangMs, and runs again with t
 t.test('a stream runs only so far ahead of its reader, keeps its order, and ends with the reader', async (t) => {
   const { port1, port2 } = new MessageChannel()
   t.teardown(() => port1.close())
+  let lastId = 0
   const host = new Host({ ports: { calls: port2 } } as never)
-  const caller = new RemoteCaller({ channel: new Channel(port1), nextId: () => 1 } as never)
+  const caller = new RemoteCaller({ channel: new Channel(port1), nextId: () => ++lastId } as never)
   for (const [size, aheadMax] of [
     [1, 256],
     [300_000, 4],
