@@ -69,7 +69,10 @@ export interface NodeLoad {
   readonly certificateEnds?: Date
   /** How far the node's clock is ahead of the leader's, negative if behind. Accurate to about a second. Absent until measured. */
   readonly clockAheadMs?: number
-  /** Only for the list of problems. @internal */
+}
+
+/** A node's load as the managers have it. @internal */
+export interface ReportedLoad extends NodeLoad {
   readonly closedPorts?: readonly ClosedPort[]
 }
 

@@ -2,7 +2,7 @@
 
 import type { KeyEntry } from '../../contract/kv.js'
 import type { Network } from '../../contract/networks.js'
-import type { Node, NodeLoad } from '../../contract/nodes.js'
+import type { Node, ReportedLoad } from '../../contract/nodes.js'
 import { homeOf, type Principal } from '../../contract/principal.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
@@ -29,7 +29,7 @@ import { presentRollout } from './present-rollout.js'
 export interface LiveFacts {
   readonly leader: string | undefined
   raftRole(raftId: number): Node['raft']
-  load(node: string): NodeLoad | undefined
+  load(node: string): ReportedLoad | undefined
   /** Set while no leader can record a node's silence: whether the node does not answer this manager. */
   readonly isSilent?: ((node: NodeRecord) => boolean) | undefined
   /** Why a pending task is not placed; known on the leader. */
@@ -191,7 +191,7 @@ export function reservationsOf(view: View, node: string, counts = (_service: str
 }
 
 /** The reasons for closed ports would not fit into a list of thousands of nodes. */
-function presentLoad(load: NodeLoad | undefined): NodeLoad | undefined {
+function presentLoad(load: ReportedLoad | undefined): ReportedLoad | undefined {
   if (load === undefined) return undefined
   const { closedPorts: _, ...figures } = load
   return figures

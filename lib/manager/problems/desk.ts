@@ -1,7 +1,7 @@
 /** Gathers the facts for the list of problems on one manager, and remembers when it first saw each problem. */
 
 import type { Clock } from '../../base/clock.js'
-import type { NodeLoad } from '../../contract/nodes.js'
+import type { ReportedLoad } from '../../contract/nodes.js'
 import type { ProblemList } from '../../contract/problems.js'
 import type { Status } from '../../contract/status.js'
 import type { Membership } from '../../dispatcher/index.js'
@@ -24,7 +24,7 @@ export interface DeskWorld {
   status(): Status
   /** The raft ids of the voters, and of those that answer. */
   voters(): { readonly all: readonly number[]; readonly answering: ReadonlySet<number> }
-  load(node: string): NodeLoad | undefined
+  load(node: string): ReportedLoad | undefined
   pendingWhy(task: Task): string | undefined
   waitsFor(task: Task): string | undefined
   leading(): boolean

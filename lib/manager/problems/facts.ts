@@ -1,6 +1,6 @@
 /** What the finders of problems read, and what they return. */
 
-import type { NodeLoad } from '../../contract/nodes.js'
+import type { ReportedLoad } from '../../contract/nodes.js'
 import type { Problem } from '../../contract/problems.js'
 import type { RouteCertificate } from '../../contract/routes.js'
 import type { Dial } from '../../model/dials.js'
@@ -22,7 +22,7 @@ export interface Facts {
   readonly leaderlessSinceMs: number | undefined
   /** True if the node does not answer this manager, whatever its record says. */
   isSilent(node: Node): boolean
-  load(node: string): NodeLoad | undefined
+  load(node: string): ReportedLoad | undefined
   /** A failed dial of the node, or else a good one. Undefined if its address is untried. */
   dialOf(node: string): Dial | undefined
   /** Why a task has no node, or has not been started. Only the leader knows. */

@@ -3,7 +3,7 @@
 import type { Agent } from '../../agent/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Random } from '../../base/random.js'
-import type { NodeLoad } from '../../contract/nodes.js'
+import type { ReportedLoad } from '../../contract/nodes.js'
 import { networkOf } from '../../contract/peers/endpoint-rows.js'
 import type { TaskReport } from '../../contract/peers/session.js'
 import { type MeterRow, meterTable, readMeterRow, readUsageRow, usageTable } from '../../contract/peers/usage-rows.js'
@@ -198,7 +198,7 @@ export class PeerGossip implements AsyncDisposable {
   }
 
   /** The load that a node reports; undefined without a recent load report, even if its other rows are fresh. */
-  loadOf(node: string): NodeLoad | undefined {
+  loadOf(node: string): ReportedLoad | undefined {
     const said = freshLoad(this.#load.get(node, ''), this.#loadAges.ageMs(node, this.#o.clock.now()))
     if (said === undefined) return undefined
     const { cpu, memoryFreeBytes, lagMs, diskFreeBytes, syncMs, datagrams, certificateEndsMs, closedPorts } = said

@@ -1,7 +1,7 @@
 /** What becomes of a problem that is no longer found. */
 import t from 'tap'
 import { problemLines } from '../../../lib/cli/problem-lines.js'
-import type { NodeLoad } from '../../../lib/contract/nodes.js'
+import type { ReportedLoad } from '../../../lib/contract/nodes.js'
 import { TrafficCounter } from '../../../lib/discovery/index.js'
 import type { Facts } from '../../../lib/manager/problems/facts.js'
 import { findAll, listFor } from '../../../lib/manager/problems/list.js'
@@ -20,7 +20,7 @@ import { factsOf } from './facts.js'
 const dayMs = 86_400_000
 const site = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
 const web = (first = 'v1', shape = {}) => new World({ replicas: 1, ...shape }, { level: 5, first })
-const loaded = (more: Partial<NodeLoad>) => ({ load: () => ({ cpu: 0, memoryFreeBytes: 0, lagMs: 0, ...more }) })
+const loaded = (more: Partial<ReportedLoad>) => ({ load: () => ({ cpu: 0, memoryFreeBytes: 0, lagMs: 0, ...more }) })
 
 /** A new leader that owes the webhook the end of this problem. Each call of the result is a look. */
 function follow(cluster: BenchCluster, id: string) {
