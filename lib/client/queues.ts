@@ -1,6 +1,6 @@
 /** The public `queues` object. */
 import type { Call } from '../contract/call.js'
-import { refuseUnknown } from '../contract/call-options.js'
+import { invalidOption, refuseUnknown } from '../contract/call-options.js'
 import type { Params } from '../contract/control.js'
 import type { QueueStatus, Queues } from '../contract/queues.js'
 import { settingNames } from '../model/queue.js'
@@ -35,7 +35,15 @@ export function queuesOver({ call }: Calls): Queues {
         own: ['ids'],
       })
     },
-    cancel: (queue, ids, o) => call('queues.cancel', { queue, ids }, o),
+    async cancel(queue, ids, o) {
+      const { force = false, requestId } = o ?? {}
+      if (typeof force !== 'boolean') throw invalidOption('force', 'queues.cancel: force: expected true or false', force)
+      const cancelled = await call('queues.cancel', { queue, ids }, o, { own: ['force'] })
+      if (!force) return cancelled
+      // A worker hears of a cancel only while its hold exists, so ending the hold is a second step.
+      const second = { ...o, ...(requestId !== undefined && { requestId: `${requestId}!` }) }
+      return Math.max(cancelled, await call('queues.cancel', { queue, ids, force }, second, { own: ['force'] }))
+    },
     async purge(queue, o) {
       const ids = o?.ids
       const states = o?.states ?? [

@@ -157,8 +157,8 @@ export interface Queues {
   job(name: string, id: string, o?: Call): Promise<QueueJob | undefined>
   /** Gives dead jobs their attempts again, by default all of them. Resolves with their number. */
   retry(name: string, o?: Call & { readonly ids?: readonly string[] | undefined }): Promise<number>
-  /** Ends up to 1,000 unfinished jobs for good, and aborts those that run. Resolves with their number. */
-  cancel(name: string, ids: readonly string[], o?: Call): Promise<number>
+  /** Ends up to 1,000 unfinished jobs for good, and aborts those that run. `force` frees their groups at once. Resolves with their number. */
+  cancel(name: string, ids: readonly string[], o?: Call & { readonly force?: boolean | undefined }): Promise<number>
   /** Removes jobs, and resolves with their number. */
   purge(name: string, o?: Call & QueuePurge): Promise<number>
   /** Starts no further job on any worker. Active jobs go on. */
@@ -354,7 +354,7 @@ export const queueVerbs = {
     isQueued: true,
   }),
   'queues.cancel': verb({
-    params: v.strictObject({ queue: name, ids: atMost(name, jobsPerCommand) }),
+    params: v.strictObject({ queue: name, ids: atMost(name, jobsPerCommand), force: v.optional(v.boolean()) }),
     result: returns<number>(),
     effect: 'write',
     ...ofApps,

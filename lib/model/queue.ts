@@ -69,6 +69,7 @@ export interface Hold {
   readonly turn: string
   /** Set once the hold is revoked: the group that the attempt still occupies, or ''. */
   readonly group?: string
+  readonly revokedAtMs?: number
 }
 
 /** Every field is always present, so that a million records share one shape. */

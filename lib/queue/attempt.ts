@@ -13,6 +13,8 @@ import { errorText, stackText } from './error-text.js'
 import { isFinal } from './final-error.js'
 import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
 import { JobSignal } from './job-signal.js'
+import type { Starter } from './starter.js'
+import type { Stopwatch } from './stopwatches.js'
 import type { Job } from './types.js'
 
 export type Ending = Omit<Params<'queues.exchange'>['ends'][number], 'id' | 'turn'>
@@ -20,6 +22,7 @@ export type Ending = Omit<Params<'queues.exchange'>['ends'][number], 'id' | 'tur
 export interface AttemptWorld {
   readonly queue: string
   readonly clock: Clock
+  readonly starter: Starter
   readonly handler: (job: Job<never>) => unknown
   /** The async context in which `work` was called. */
   readonly scope: AsyncResource
@@ -35,16 +38,19 @@ const lateGraceMs = 5_000
 /** `over`: the handler has returned. */
 type AbortCause = 'timeout' | 'stop' | 'lease' | 'revoked' | 'over'
 
-/** The jobs of one exchange. */
-export interface Batch {
-  readonly turn: string
-  /** How long their starts have held the event loop. */
-  busyMs: number
+const signalOf = Symbol('signal')
+/** All jobs share this getter. One in each object literal would cost more than the rest of an attempt. */
+const lazySignal = {
+  enumerable: true,
+  configurable: true,
+  get(this: { [signalOf](): AbortSignal }): AbortSignal {
+    return this[signalOf]()
+  },
 }
 
 export class Attempt {
   readonly taken: TakenJob
-  readonly batch: Batch
+  readonly turn: string
   /** A context of its own, because `AsyncLocalStorage.enterWith` changes the context in which it is called. */
   readonly scope: AsyncResource
   readonly #world: AttemptWorld
@@ -55,7 +61,7 @@ export class Attempt {
   #aborted: { readonly reason: unknown; readonly cause: AbortCause } | undefined
   #keys: KeyChanges | undefined
   #thrown: unknown
-  #startMs = 0
+  #watch: Stopwatch | undefined
   #timers: (() => void)[] | undefined
   #phase: 'new' | 'running' | 'over' = 'new'
   #revokedAs: Revocation[2] | undefined
@@ -64,12 +70,12 @@ export class Attempt {
   constructor(
     world: AttemptWorld,
     taken: TakenJob,
-    batch: Batch,
+    turn: string,
     lease: HeldLease,
     ended: (attempt: Attempt, ending: Ending) => void,
   ) {
     this.taken = taken
-    this.batch = batch
+    this.turn = turn
     this.scope = world.scope.runInAsyncScope(newScope)
     this.#world = world
     this.#lease = lease
@@ -90,9 +96,8 @@ export class Attempt {
   }
 
   /** The handler has returned, or waits for the first time. */
-  started(busyMs: number): void {
-    this.batch.busyMs += busyMs
-    this.#startMs -= busyMs
+  started(): void {
+    this.#world.starter.stopwatches.charge(this.#watch, 'start')
   }
 
   /** Hands the job back, unless its handler has started. */
@@ -112,8 +117,8 @@ export class Attempt {
     })
   }
 
-  /** A replacement, or the next job of a group, must not overlap with this handler. So these wait beyond the grace. */
-  revoke(why: Revocation[2]): void {
+  /** A replacement, or the next job of a group, must not overlap with this handler. After the grace, only `hung` is called. */
+  revoke(why: Revocation[2], hung: () => void): void {
     this.withdraw()
     if (this.#phase === 'over' || this.#revokedAs === why) return
     this.#revokedAs = why
@@ -121,34 +126,35 @@ export class Attempt {
     const reason = new SkeinError('ERR_SKEIN_JOB_CANCELLED', `the job was ${why}`, { queue, id })
     this.#abortSignal(reason, 'revoked')
     if (why === 'cancelled' && group === '') this.abort(reason, 'revoked')
-    else this.#after(graceMs, () => this.#warnOfHandler(graceMs, `its ${group === '' ? 'replacement' : 'group'} waits for it`))
+    else
+      this.#after(graceMs, () => {
+        this.#warnOfHandler(graceMs, `its ${group === '' ? 'replacement' : 'group'} waits for it, until a cancel with force`)
+        hung()
+      })
   }
 
   /** Never rejects. */
   async #run(): Promise<void> {
-    const [{ handler }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.taken]
-    if (timeoutMs > 0) {
-      this.#startMs = this.#nowMs()
-      this.#timeOutAfter(timeoutMs)
-    }
-    const signal = (): AbortSignal => this.#ownSignal()
+    const [{ handler, starter }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.taken]
+    this.#watch = starter.stopwatches.begin(timeoutMs)
+    if (timeoutMs > 0) this.#timeOutAfter(timeoutMs)
     try {
-      const job: Job<never> = {
+      const job = {
         id,
         data: unpackData(data) as never,
         attempt,
         group: group === '' ? undefined : group,
-        commit: (checks, writes) => this.#stage({ checks, writes }),
-        get signal() {
-          return signal()
-        },
+        commit: (...[checks, writes]: Parameters<Job['commit']>) => this.#stage({ checks, writes }),
+        [signalOf]: () => this.#ownSignal(),
       }
-      const value = await handler(job)
+      const value = await handler(Object.defineProperty(job, 'signal', lazySignal) as typeof job & Job<never>)
+      starter.stopwatches.charge(this.#watch, 'unknown')
       // A handler that blocks the event loop returns before the timer can fire.
-      const isOverdue = timeoutMs > 0 && this.#leftMs() < 0
+      const isOverdue = this.#leftMs() < 0
       if (isOverdue) this.#timeOut()
       this.#end(!isOverdue && this.#maySucceed() ? this.#completion(value) : this.#abortedEnding())
     } catch (error) {
+      starter.stopwatches.charge(this.#watch, 'unknown')
       this.#end(this.#aborted === undefined ? this.#failure(error) : this.#abortedEnding())
     }
   }
@@ -162,13 +168,10 @@ export class Attempt {
     this.#timers.push(this.#world.clock.after(delayMs, act))
   }
 
-  /** This clock stands still while other jobs of the batch start. With later batches too, a busy worker would never end a hung job. */
-  #nowMs(): number {
-    return this.#world.clock.now() - this.batch.busyMs
-  }
-
   #leftMs(): number {
-    return this.#startMs + this.taken[4] - this.#nowMs()
+    return this.#watch === undefined
+      ? Number.POSITIVE_INFINITY
+      : this.taken[4] - this.#world.starter.stopwatches.elapsedMs(this.#watch)
   }
 
   #timeOutAfter(delayMs: number): void {
@@ -237,6 +240,7 @@ export class Attempt {
 
   #end(ending: Ending): void {
     if (this.#phase === 'over' && ending.outcome !== 'completed') return
+    if (this.#phase === 'running') this.#world.starter.stopwatches.end(this.#watch)
     this.#phase = 'over'
     if (this.#timers !== undefined) for (const cancel of this.#timers) cancel()
     // The job may go to another worker, and work that the handler left behind must not overlap with that.

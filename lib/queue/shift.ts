@@ -9,11 +9,10 @@ import type { Revocation, TakenJob, WorkerNotice } from '../contract/queues.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import type { HolderWorld } from '../coordination/world.js'
 import { jobsPerCommand } from '../model/queue.js'
-import { Attempt, type AttemptWorld, type Batch, type Ending } from './attempt.js'
+import { Attempt, type AttemptWorld, type Ending } from './attempt.js'
 import { fitting } from './batch.js'
 import type { Failures } from './failures.js'
 import { type Weight, weightOfKeys } from './input.js'
-import { type Starter, starterOf } from './starter.js'
 
 export type End = Params<'queues.exchange'>['ends'][number]
 
@@ -34,10 +33,11 @@ const roundTripMs = 1_000
 export class Shift {
   readonly id: string
   readonly #world: ShiftWorld
-  readonly #starter: Starter
   readonly #lease: HeldLease
   readonly #concurrency: number
   readonly #running = new Set<Attempt>()
+  /** The revoked attempts in `#running` that ignore their signals. They keep their holds, but not their slots. */
+  readonly #hung = new Set<Attempt>()
   readonly #reports: Report[] = []
   readonly #done = deferred()
   readonly #unlisten: () => void
@@ -52,7 +52,6 @@ export class Shift {
     this.id = makeId(world.random)
     this.#world = world
     this.#lease = lease
-    this.#starter = starterOf(world.clock)
     this.#concurrency = concurrency
     this.#unlisten = lease.signal.aborted
       ? () => undefined
@@ -89,14 +88,15 @@ export class Shift {
   #exchangeSoon(): void {
     if (this.#isExchanging) return
     this.#isExchanging = true
-    this.#starter.atBreak(() => void this.#exchange())
+    this.#world.starter.atBreak(() => void this.#exchange())
   }
 
   async #exchange(): Promise<void> {
     if (!this.#lease.isLive()) while (this.#reports.length > 0) this.#reportLate(this.#nextReports())
     const reports = this.#nextReports()
     const ends = reports.map(({ end }) => end)
-    const free = this.#isClosing || this.#lease.signal.aborted ? 0 : this.#concurrency - this.#running.size - this.#reports.length
+    const used = this.#running.size - this.#hung.size + this.#reports.length
+    const free = this.#isClosing || this.#lease.signal.aborted ? 0 : this.#concurrency - used
     if (ends.length === 0 && !(this.#isWoken && free > 0)) {
       this.#isExchanging = false
       if (!this.#isClosing || this.#running.size > 0) return
@@ -111,15 +111,14 @@ export class Shift {
       // The leader wakes only a worker whose last exchange left a slot empty.
       this.#isWoken ||= jobs.length === take && take < free
       for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end, 'recorded')
-      const batch = { turn, busyMs: 0 }
-      for (const job of jobs) this.#start(job, batch)
+      for (const job of jobs) this.#start(job, turn)
     } catch (error) {
       this.#reportLate(reports)
       // Renewals would keep the unreported jobs for ever.
       const words = `the lease is lost: the report of queue ${queue} was refused: ${messageOf(error)}`
       void this.#lease.close(new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: 0 }, { cause: error }))
     }
-    this.#starter.atBreak(() => void this.#exchange())
+    this.#world.starter.atBreak(() => void this.#exchange())
   }
 
   #nextReports(): readonly Report[] {
@@ -132,24 +131,29 @@ export class Shift {
     for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end, 'unsure')
   }
 
-  #start(job: TakenJob, batch: Batch): void {
-    const attempt = new Attempt(this.#world, job, batch, this.#lease, this.#ended)
+  #start(job: TakenJob, turn: string): void {
+    const attempt = new Attempt(this.#world, job, turn, this.#lease, this.#ended)
     this.#running.add(attempt)
     this.#checkRevoked(attempt)
     if (this.#isClosing || job[5] === 0) attempt.withdraw()
-    else this.#starter.add({ attempt, roundTrip: this.#roundTrip })
+    else this.#world.starter.add({ attempt, roundTrip: this.#roundTrip })
   }
 
   #checkRevoked(attempt: Attempt): void {
     const revocation = this.#revoked?.get(attempt.taken[0])
-    if (revocation?.[1] === attempt.batch.turn) attempt.revoke(revocation[2])
+    if (revocation?.[1] !== attempt.turn) return
+    attempt.revoke(revocation[2], () => {
+      this.#hung.add(attempt)
+      this.receive(true)
+    })
   }
 
   readonly #ended = (attempt: Attempt, ending: Ending): void => {
     const [id, { items, bytes }] = [attempt.taken[0], weightOfKeys(ending.keys)]
     const own = 3 * (id.length + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0)) + (ending.result?.length ?? 0)
     this.#running.delete(attempt)
-    this.#reports.push({ attempt, end: { id, turn: attempt.batch.turn, ...ending }, items: items + 1, bytes: bytes + own })
+    this.#hung.delete(attempt)
+    this.#reports.push({ attempt, end: { id, turn: attempt.turn, ...ending }, items: items + 1, bytes: bytes + own })
     this.#exchangeSoon()
   }
 

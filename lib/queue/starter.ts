@@ -5,9 +5,10 @@
 import type { Clock } from '../base/clock.js'
 import { pause } from '../base/pause.js'
 import { soon } from './batch.js'
+import { Stopwatches } from './stopwatches.js'
 
 export interface Start {
-  readonly attempt: { start(): void; started(busyMs: number): void }
+  readonly attempt: { start(): void; started(): void }
   /** Asks the leader something. A renewal that was sent earlier has its answer by then. Never rejects. */
   readonly roundTrip: () => Promise<unknown>
 }
@@ -27,6 +28,7 @@ export function starterOf(clock: Clock): Starter {
 }
 
 export class Starter {
+  readonly stopwatches: Stopwatches
   readonly #clock: Clock
   readonly #starts: Start[] = []
   readonly #atBreak: (() => void)[] = []
@@ -36,6 +38,7 @@ export class Starter {
 
   constructor(clock: Clock) {
     this.#clock = clock
+    this.stopwatches = new Stopwatches(clock)
   }
 
   add(start: Start): void {
@@ -58,7 +61,7 @@ export class Starter {
     start.attempt.start()
     soon(() => {
       const nowMs = this.#clock.now()
-      start.attempt.started(nowMs - beganMs)
+      start.attempt.started()
       this.#sinceTurnMs += nowMs - beganMs
       if (this.#sinceTurnMs < turnAfterMs) this.#next(nowMs)
       else void this.#rest(start)

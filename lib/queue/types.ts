@@ -142,8 +142,11 @@ export interface Queue<Data = unknown, Result = unknown> {
   get(id: string, o?: Call): Promise<QueueJob<Data, Result> | undefined>
   /** Lists a page of jobs, without their data. */
   list(o?: Call & QueueJobFilter): Promise<QueueJobPage>
-  /** Ends a job for good, and aborts its handler if it runs. Resolves with false if the job has finished, or is not kept. */
-  cancel(id: string, o?: Call): Promise<boolean>
+  /**
+   * Ends a job for good, and aborts its handler if it runs. Resolves with false if the job has finished, or is not kept. With
+   * `force`, its group goes on although the handler may still run.
+   */
+  cancel(id: string, o?: Call & { readonly force?: boolean | undefined }): Promise<boolean>
   /** Deletes a job, which frees its id. Resolves with false if it is active, or not kept. */
   remove(id: string, o?: Call): Promise<boolean>
   /** Gives dead jobs their attempts again, by default all of them. Resolves with their number. */

@@ -11,6 +11,7 @@ import type { LeaseTerms } from '../coordination/lease-pool.js'
 import { type AttemptWorld, graceMs, newScope } from './attempt.js'
 import { Failures, type FailureWorld } from './failures.js'
 import { type End, Shift, type ShiftWorld } from './shift.js'
+import { starterOf } from './starter.js'
 
 export interface WorkerTerms extends Pick<AttemptWorld, 'queue' | 'handler'>, Pick<FailureWorld, 'onFailed'> {
   readonly concurrency: number
@@ -42,7 +43,15 @@ export class Worker {
     this.#holder = holder
     this.#terms = terms
     const { queue, handler, onFailed } = terms
-    const world = { ...holder.world, queue, handler, onFailed, scope: newScope(), warn: this.#warn.bind(this) }
+    const world = {
+      ...holder.world,
+      queue,
+      handler,
+      onFailed,
+      scope: newScope(),
+      starter: starterOf(holder.world.clock),
+      warn: this.#warn.bind(this),
+    }
     this.#world = { ...world, failures: new Failures(world), succeededLate: (ends) => this.#reportLate(ends) }
   }
 

@@ -34,7 +34,7 @@ t.test('an operator finds, retries, cancels and purges a dead job', async (t) =>
   t.match(await skein('queue jobs mail --state dead'), /^one +dead .* no such address$/m)
   t.match(JSON.parse(await skein('queue inspect mail one')), { data: { to: 'ada' }, errors: [{ message: 'no such address' }] })
   t.same(JSON.parse(await skein('queue retry mail --format json')), { name: 'mail', retried: 1 })
-  await t.rejects(skein('queue cancel mail one other'), {
+  await t.rejects(skein('queue cancel mail one other --force'), {
     code: 1,
     stdout: /cancelled 1 job/,
     stderr: /1 of .* unknown, or finished/,

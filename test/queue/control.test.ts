@@ -4,8 +4,10 @@ import t from 'tap'
 import { deferred } from '../../lib/base/deferred.js'
 import { pause } from '../../lib/base/pause.js'
 import { holderOf } from '../../lib/coordination/holder.js'
+import { findQueues } from '../../lib/manager/problems/of-queues.js'
 import { stackText } from '../../lib/queue/error-text.js'
 import { FinalError, type Job } from '../../lib/queue/index.js'
+import { Stopwatches } from '../../lib/queue/stopwatches.js'
 import { open, untilAborted } from './support.js'
 
 const cancelled = { code: 'ERR_SKEIN_JOB_CANCELLED' }
@@ -242,4 +244,33 @@ t.test('each attempt begins in the async context of work()', async (t) => {
   tenant.run('worker', () => ofA.work(handle, { concurrency: 2 }))
   const jobs = await cluster.settle(queue.addMany(jobsOf('abcd')))
   t.same(await cluster.settle(Promise.all(jobs.map((job) => job.result()))), Array(4).fill('worker'))
+})
+
+t.test('a cancelled handler that hangs frees its slot, is a problem, and gives up its group by force', async (t) => {
+  const { cluster, queue, ofA, jobOf } = await open()
+  const { store } = cluster.harness
+  const problems = (laterMs: number) =>
+    Array.from(findQueues({ view: store.view(), nowMs: store.time.now() + laterMs, workersOf: () => 1 } as never), ({ id }) => id)
+  ofA.work(({ id }) => (id === 'a' ? deferred().promise : id))
+  await cluster.settle(queue.addMany([...jobsOf('ab', { group: 'g' }), ...jobsOf('c')]))
+  await cluster.run(300)
+  await cluster.settle(Promise.all([queue.cancel('a'), queue.result('c')]))
+  t.same([(await jobOf('b')).state, problems(0), problems(30_000)], ['blocked', [], ['queue/hung/default/q']])
+  t.same(await cluster.settle(Promise.all([queue.cancel('a', { force: true, requestId: 'r' }), queue.result('b')])), [true, 'b'])
+  t.same(problems(30_000), [])
+})
+
+t.test('a block counts for the handler that returns from it, or else for all in equal shares', async (t) => {
+  let nowMs = 0
+  const watches = new Stopwatches({ now: () => nowMs, every: () => () => undefined } as never)
+  const all = [1, 1, 1].map((timeoutMs) => watches.begin(timeoutMs)!)
+  const after = (blockMs: number, returning?: number) => {
+    nowMs += blockMs
+    if (returning !== undefined) watches.charge(all[returning], 'unknown')
+    return all.map((watch) => Math.round(watches.elapsedMs(watch)))
+  }
+  t.same(after(50, 0), [50, 50, 50], 'waiting counts for all')
+  t.same(after(1_200, 1), [50, 1_250, 50])
+  t.same(after(3_000), [1_050, 2_250, 1_050])
+  t.same(after(100_000, 1), [44_250, 102_250, 44_250], 'at most a minute is left out')
 })

@@ -26,7 +26,9 @@ export function addQueueCommands(program: Command, act: Act): void {
     .option('--limit <n>', 'the most jobs to list (default 100)', count)
     .action(act(jobs))
   add('retry <queue> [id...]', 'run dead jobs again; without ids, all of them').action(act(retry))
-  add('cancel <queue> <id...>', 'end jobs for good, and abort those that run').action(act(cancel))
+  add('cancel <queue> <id...>', 'end jobs for good, and abort those that run')
+    .option('--force', 'let their groups go on, although a handler may still run')
+    .action(act(cancel))
   add('purge <queue> [id...]', 'remove jobs; without ids and flags, the finished ones')
     .option('--state <state>', 'remove the jobs in this state; may be repeated', states)
     .addOption(new Option('--all', 'remove all jobs that are not active').conflicts('state'))
@@ -96,9 +98,20 @@ async function retry(session: Session, name: string, ids: readonly string[]): Pr
   return report(session, name, ids, ['retried', retried], 'unknown, or not dead')
 }
 
-async function cancel(session: Session, name: string, ids: readonly string[]): Promise<ExitCode> {
+async function cancel(
+  session: Session,
+  name: string,
+  ids: readonly string[],
+  o: { readonly force?: boolean },
+): Promise<ExitCode> {
   const { queues } = await find(session, name)
-  return report(session, name, ids, ['cancelled', await queues.cancel(name, ids, session.call)], 'unknown, or finished')
+  return report(
+    session,
+    name,
+    ids,
+    ['cancelled', await queues.cancel(name, ids, { ...session.call, force: o.force })],
+    'unknown, or finished',
+  )
 }
 
 async function purge(

@@ -1,4 +1,4 @@
-/** Finds the queues that have dead jobs, or jobs that no worker takes. Pure. */
+/** Finds the queues that have dead jobs, hung handlers, or jobs that no worker takes. Pure. */
 
 import { autoscaleDefaults } from '../../model/autoscale.js'
 import { nameKey } from '../../model/lease.js'
@@ -9,10 +9,12 @@ import { counted, type Facts, type Found } from './facts.js'
 
 /** Workers are absent for a shorter time during an election or a restart. */
 const absentMs = 10_000
+/** Time for an aborted handler to clean up. */
+const hungMs = 30_000
 
 export function* findQueues(facts: Facts): Generator<Found> {
   for (const queue of facts.view.queues.all())
-    yield* [ofDeadJobs(facts, queue), ofNoWorker(facts, queue)].filter((each) => !!each)
+    yield* [ofDeadJobs(facts, queue), ofHungHandlers(facts, queue), ofNoWorker(facts, queue)].filter((each) => !!each)
 }
 
 function ofDeadJobs({ view }: Facts, queue: QueueRecord): Found | undefined {
@@ -25,6 +27,17 @@ function ofDeadJobs({ view }: Facts, queue: QueueRecord): Found | undefined {
     detail: 'a dead job has used up its attempts, or kept losing its worker',
     remedy: `skein queue jobs ${name} --state dead shows the errors; then run skein queue retry ${name}, or skein queue purge ${name} --state dead`,
     sinceMs: oldest.atMs,
+  }
+}
+
+function ofHungHandlers({ view, nowMs }: Facts, queue: QueueRecord): Found | undefined {
+  const [{ revoked }, name] = [view.queues.index(nameKey(queue)), asArgument(queue)]
+  const hung = [...revoked].filter(({ hold }) => nowMs - (hold?.revokedAtMs ?? nowMs) >= hungMs)
+  if (hung.length === 0) return undefined
+  return {
+    ...about(queue, 'hung', `still runs ${counted(hung.length, 'cancelled or replaced job')}`),
+    detail: 'a handler ignores its signal, and its group and its replacement wait for it',
+    remedy: `skein queue jobs ${name} --state active shows the node; restart that worker, or run skein queue cancel ${name} ID --force`,
   }
 }
 
@@ -51,6 +64,7 @@ export function endOfQueue({ view, workersOf }: Facts, subject: string): Answer 
   const [queue, workers] = [view.queues.record(key), workersOf(key)]
   if (queue === undefined) return closed('the queue was removed')
   if (what === 'dead') return closed('its dead jobs were retried or deleted')
+  if (what === 'hung') return closed('those handlers have ended, or were given up')
   if (workers === undefined) return unknown('only the leader knows the workers')
   return workers > 0 ? recovered : closed(queue.isPaused ? 'the queue was paused' : 'no job waits any more')
 }

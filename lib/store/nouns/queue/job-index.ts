@@ -48,10 +48,10 @@ export class JobIndex {
   }
   /** The number of completed and cancelled jobs. These are history, and give way to new jobs. */
   get spent(): number {
-    return this.count('completed') + this.count('cancelled')
+    return this.#states.completed.size + this.#states.cancelled.size
   }
   get firstSpent(): JobRecord | undefined {
-    const [completed, cancelled] = [this.first('completed'), this.first('cancelled')]
+    const [completed, cancelled] = [this.#states.completed.first, this.#states.cancelled.first]
     return cancelled !== undefined && (completed === undefined || byTime(cancelled, completed) < 0) ? cancelled : completed
   }
   /** In no fixed order. */
@@ -122,7 +122,7 @@ export class JobIndex {
 
 function listUnder(jobs: Map<string, JobRecord>, group: string, job: JobRecord, act: 'add' | 'delete'): void {
   if (act === 'add') jobs.set(group, job)
-  else jobs.delete(group)
+  else if (jobs.get(group) === job) jobs.delete(group)
 }
 
 /** What counts against the limit on bytes. */

@@ -77,7 +77,7 @@ export function complete(draft: Draft, job: JobRecord, tries: Tries, result = ''
 
 /** A running attempt keeps its hold, and so its group and its place under `concurrencyMax`. */
 export function cancel(draft: Draft, job: JobRecord): void {
-  const hold = job.hold && { group: job.group, ...job.hold }
+  const hold = job.hold && { group: job.group, revokedAtMs: draft.atMs, ...job.hold }
   writeJob(draft, moved(job, 'cancelled', draft.atMs, withoutLostTurn(job.tries), hold))
   unblockNext(draft, job)
 }

@@ -5,6 +5,7 @@ import {
   asText,
   isFinished,
   isNewJob,
+  isRevoked,
   type JobRecord,
   jobControlLevel,
   jobStates,
@@ -16,7 +17,7 @@ import type { Draft } from '../../draft.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { moved, noLease, shared, untried } from './job.js'
 import { changeKeys, keyChanges } from './key-changes.js'
-import { cancel, dropJob, emptyQueue, entryState, freeJobsOf, settle, writeJob, writeQueue } from './moves.js'
+import { cancel, dropJob, emptyQueue, endRevoked, entryState, freeJobsOf, settle, writeJob, writeQueue } from './moves.js'
 import { admitQueue, makeRoom } from './room.js'
 
 const newJob: Reader<NewJob> = (value, path) => {
@@ -56,13 +57,14 @@ export const queueOps = {
     },
     ({ replace }) => replace && { what: 'replace', level: jobControlLevel },
   ),
-  /** Skips finished jobs. The result is the number of cancelled jobs. */
+  /** Skips finished jobs. `force` ends the holds too, also of jobs cancelled earlier. The result is the number of changed jobs. */
   'queue.cancel': operationInNamespace(
-    { level: jobControlLevel, fields: { queue: string, ids: array(string) } },
-    (draft, { queue, ids, namespace }) => {
+    { level: jobControlLevel, fields: { queue: string, ids: array(string), force: optional(boolean) } },
+    (draft, { queue, ids, force, namespace }) => {
       const key = keyIn(namespace, queue)
-      const jobs = chosen(draft, key, jobStates, { ids, count: 0 }).filter((job) => !isFinished(job))
+      const jobs = chosen(draft, key, jobStates, { ids, count: 0 }).filter((job) => !isFinished(job) || (force && isRevoked(job)))
       for (const job of jobs) cancel(draft, job)
+      if (force) for (const job of chosen(draft, key, ['cancelled'], { ids, count: 0 }).filter(isRevoked)) endRevoked(draft, job)
       settle(draft, key, jobs.length)
       draft.result = jobs.length
     },
