@@ -160,7 +160,7 @@ t.test(
     Store.prototype.submit = function (this: Store, ops, o) {
       return submit.call(
         this,
-        ops.map((op) => (op.op === 'queue.add' ? { ...op, jobs: op.jobs.slice(1) } : op)),
+        ops.map((op) => (op.op === 'queue.add' ? { ...op, jobs: op.jobs.filter(([id]) => id !== 'mail1') } : op)),
         o,
       )
     }
