@@ -54,7 +54,8 @@ export type RowsOf<Of extends Kinds> = {
 
 /** Holds the rows of one kind. `SortedTable` and `NamedTable` are such tables. */
 export interface Table<Kind, Key, Item, Listed = RowOf<Kind, Key, Item>> {
-  get(key: Key): Item | undefined
+  /** @param like A record with this key, which saves a table from parsing the key. */
+  get(key: Key, like?: Item): Item | undefined
   /** Undefined deletes the row. */
   put(key: Key, record: Item | undefined): void
   /** The rows as of this call, in the same order on every replica. Later writes must not affect the iteration. */

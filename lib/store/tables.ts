@@ -29,8 +29,8 @@ export class Tables {
     this.#held = Object.fromEntries(held) as Record<RowKind, Held>
   }
 
-  read({ kind, key }: RowRef): Row {
-    return { kind, key, record: this.#held[kind].table.get(key) } as Row
+  read({ kind, key, record }: RowRef & { readonly record?: unknown }): Row {
+    return { kind, key, record: this.#held[kind].table.get(key, record as never) } as Row
   }
 
   write({ kind, key, record }: Row): void {

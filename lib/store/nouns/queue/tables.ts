@@ -29,7 +29,8 @@ export class QueueTables {
       rows: (kind: 'queue') => this.#records.rows(kind),
     },
     queueJob: {
-      get: (key: string) => {
+      get: (key: string, like?: JobRecord) => {
+        if (like !== undefined) return this.#indexes.get(like.queue)?.get(like.id)
         const cut = key.indexOf('\0')
         return this.#indexes.get(key.slice(0, cut))?.get(key.slice(cut + 1))
       },
