@@ -64,8 +64,15 @@ export class DueJudge {
     return false
   }
 
+  /** A copy waits for restores. Two in a row outlast `lateMs`, which then begins again. skein lists the copy only after 30 s. */
+  async #isRestoring(): Promise<boolean> {
+    const { items } = await this.#world.cluster.volumes.transfers()
+    return items.some(({ kind, phase }) => kind === 'restore' && !['done', 'failed', 'cancelled'].includes(phase))
+  }
+
   async #expectProblem(duty: Duty): Promise<void> {
     const { cluster, judge } = this.#world
+    if (duty === 'a scheduled copy' && (await this.#isRestoring())) return
     const finding: Finding = {
       promise: 'due',
       text: `${duty} is ${lateMs / 1_000} s late, and no problem says so`,
