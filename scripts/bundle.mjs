@@ -51,7 +51,7 @@ const bundled = {
 export async function bundle(root) {
   const out = join(root, 'dist', 'npm')
   rmSync(out, { recursive: true, force: true })
-  const published = { entryPoints: entries, splitting: true, outdir: out, chunkNames: '[name]-[hash]' }
+  const published = { entryPoints: entries, splitting: true, outdir: out, chunkNames: '[name]-[hash]', minifySyntax: true }
   await build({ ...common(root), ...published, plugins: [fewChunks, withoutComments, requiring, bundling] })
   // It runs in a container that sees no package.
   await build({ ...common(root), entryPoints: ['lib/files/mirror/skein-mover.ts'], outdir: out })
