@@ -7,7 +7,7 @@ import type { Store } from 'express-rate-limit'
 import { SkeinError } from '../base/errors.js'
 import type { Cluster } from '../contract/cluster.js'
 import { ttlMsMax } from '../model/kv.js'
-import { HitCounts } from './hit-counts.js'
+import { HitCounts, type Hits } from './hit-counts.js'
 import { KeySpace } from './key-space.js'
 import { checkArguments, checkWhole, warn } from './options.js'
 
@@ -20,7 +20,13 @@ export interface RateLimitStoreOptions {
   readonly deadlineMs?: number | undefined
 }
 
-/** The window of each prefix that a store of a peer or client uses. */
+interface Limiter {
+  /** Infinite if the limit is a function, or if the limiter needs every count. */
+  readonly limit: number
+  readonly counts: HitCounts
+}
+
+/** The first window of each prefix that a store of a peer or client uses. */
 const prefixesInUse = new WeakMap<object, Map<string, number>>()
 
 /**
@@ -37,11 +43,10 @@ const prefixesInUse = new WeakMap<object, Map<string, number>>()
 export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitStoreOptions = {}): Store {
   checkArguments('rateLimitStore', cluster, 'kv', options, ['limitMax'])
   checkWhole('rateLimitStore', 'limitMax', options.limitMax, Number.MAX_SAFE_INTEGER)
-  let made: HitCounts | undefined
-  // A call does not say which limiter makes it. With the highest limit and the longest window, no limit goes off.
-  let [countMax, windowMs] = [0, 0]
-  const counts = (): HitCounts => {
-    if (made !== undefined) return made
+  const limiters = new Map<string, Limiter>()
+  // A call does not say which limiter makes it, so it goes to the counts of all.
+  const onAll = async <T>(act: (counts: HitCounts) => Promise<T>): Promise<T[]> => {
+    if (limiters.size > 0) return await Promise.all(Array.from(limiters.values(), ({ counts }) => act(counts)))
     const words = 'rateLimitStore: no limiter has set up this store; pass it to rateLimit(), with a windowMs from 1 ms to a year'
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'limiter' })
   }
@@ -51,33 +56,44 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
       checkWhole('rateLimit', 'windowMs', Math.ceil(limiter.windowMs), ttlMsMax)
       const limit = typeof limiter.limit === 'number' ? Math.floor(limiter.limit) : undefined
       // express-slow-down passes a limit of 0, and needs every count.
-      countMax = Math.max(countMax, Math.max(limit ?? 0, options.limitMax ?? 0) || Number.POSITIVE_INFINITY)
-      windowMs = Math.max(windowMs, Math.ceil(limiter.windowMs))
-      const named = made === undefined ? (options.limitMax ?? limit ?? countMax) : countMax
-      store.prefix = options.prefix ?? `rate-limit/${named}-in-${windowMs}/`
-      if (made === undefined) notePrefix(cluster.kv, store.prefix, windowMs, options)
-      else
-        warn(
-          'rateLimitStore',
-          `several limiters use one store, so they share one count for ${windowMs} ms; give each its own store`,
-        )
-      made = new HitCounts(new KeySpace(cluster.kv, store.prefix, options.deadlineMs), countMax, windowMs)
+      const countMax = Math.max(limit ?? 0, options.limitMax ?? 0) || Number.POSITIVE_INFINITY
+      const windowMs = Math.ceil(limiter.windowMs)
+      const name = `${limit ?? 'any'}-in-${windowMs}/`
+      if (limiters.size > 0)
+        warn('rateLimitStore', 'several limiters use one store, so each counts the requests of all; give each its own store')
+      else store.prefix = claimPrefix(cluster.kv, options.prefix, options.limitMax ?? limit ?? countMax, windowMs)
+      if (limiters.has(name)) return
+      const keys = new KeySpace(cluster.kv, `${store.prefix}${limiters.size > 0 ? name : ''}`, options.deadlineMs)
+      limiters.set(name, { limit: limit || Number.POSITIVE_INFINITY, counts: new HitCounts(keys, countMax, windowMs) })
     },
-    get: async (client) => await counts().get(client),
-    increment: async (client) => await counts().increment(client),
-    decrement: async (client) => await counts().decrement(client),
-    resetKey: async (client) => await counts().reset(client),
-    resetAll: async () => await counts().resetAll(),
+    get: async (client) => answerFor([...limiters.values()], await onAll((counts) => counts.get(client))),
+    increment: async (client) => answerFor([...limiters.values()], await onAll((counts) => counts.increment(client))) as Hits,
+    decrement: async (client) => void (await onAll((counts) => counts.decrement(client))),
+    resetKey: async (client) => void (await onAll((counts) => counts.reset(client))),
+    resetAll: async () => void (await onAll((counts) => counts.resetAll())),
   }
   return store
 }
 
-/** Warns unless the app has chosen to share counts, and can. */
-function notePrefix(kv: object, prefix: string, windowMs: number, options: RateLimitStoreOptions): void {
+/** The lowest count with which every limiter that is over its limit refuses. A higher one would make others refuse too. */
+function answerFor(limiters: readonly Limiter[], all: readonly (Hits | undefined)[]): Hits | undefined {
+  let answer = all.filter((hits) => hits !== undefined).sort((a, b) => a.totalHits - b.totalHits)[0]
+  for (const [at, { limit }] of limiters.entries()) {
+    const hits = all[at]
+    if (hits === undefined || (Number.isFinite(limit) && hits.totalHits <= limit)) continue
+    const totalHits = Math.min(hits.totalHits, limit + 1)
+    if (totalHits >= (answer?.totalHits ?? 0)) answer = { totalHits, resetTime: hits.resetTime }
+  }
+  return answer
+}
+
+/** Two windows cannot share a count, because it would end with the shorter one. */
+function claimPrefix(kv: object, given: string | undefined, limit: number, windowMs: number): string {
+  const prefix = given ?? `rate-limit/${limit}-in-${windowMs}/`
   const windows = prefixesInUse.get(kv) ?? new Map<string, number>()
-  const otherMs = windows.get(prefix)
-  prefixesInUse.set(kv, windows.set(prefix, windowMs))
-  if (otherMs === undefined || (options.prefix !== undefined && otherMs === windowMs)) return
-  const shared = otherMs === windowMs ? 'their counts' : 'counts that may end with the shorter window'
-  warn('rateLimitStore', `two stores have the prefix ${prefix}, so their limiters share ${shared}; give each its own prefix`)
+  const firstMs = windows.get(prefix)
+  prefixesInUse.set(kv, windows.set(prefix, firstMs ?? windowMs))
+  if (firstMs !== undefined && given === undefined)
+    warn('rateLimitStore', `two stores have the prefix ${prefix}, so their limiters share their counts; give each its own prefix`)
+  return (firstMs ?? windowMs) === windowMs ? prefix : `${prefix}in-${windowMs}/`
 }

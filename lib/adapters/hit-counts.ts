@@ -3,7 +3,7 @@
 import { systemClock } from '../base/system.js'
 import type { KeySpace, Remaining } from './key-space.js'
 
-interface Hits {
+export interface Hits {
   readonly totalHits: number
   readonly resetTime: Date
 }

@@ -81,7 +81,7 @@ export async function testOtherUses(t: Test, [peer]: Members): Promise<void> {
   const [store, common] = [rateLimitStore(peer), { windowMs: 600_000, validate: false }]
   const app = express()
     .use('/high', rateLimit({ ...common, limit: 4, store, keyGenerator: () => 'a' }))
-    .use('/low', rateLimit({ ...common, limit: 2, store, keyGenerator: () => 'b', windowMs: 1 }))
+    .use('/low', rateLimit({ ...common, limit: 2, store, keyGenerator: () => 'b', windowMs: 500_000 }))
     .use('/above', rateLimit({ ...common, limit: () => 5, store: rateLimitStore(peer, { limitMax: 1 }) }))
     .use('/slow', slowDown({ ...common, delayAfter: 3, delayMs: () => 1, store: rateLimitStore(peer) }))
     .use((request, response) => void response.sendStatus(Reflect.get(request, 'slowDown')?.delay > 0 ? 202 : 200))
@@ -92,5 +92,30 @@ export async function testOtherUses(t: Test, [peer]: Members): Promise<void> {
     for (let sent = 0; sent < 6; sent++) if ((await fetch(`${url}/${path}`, { method: 'HEAD' })).status === 200) unhindered++
     t.equal(unhindered, expected, path)
   }
+  await testTwoWindows(t, peer)
   t.match(warnings.splice(0).join(), /several limiters use one store.*two stores have the prefix rate-limit\/77-in-600000/)
+}
+
+async function testTwoWindows(t: Test, { kv }: Pick<Cluster, 'kv'>): Promise<void> {
+  for (const [name, stores, longLimit, expected] of [
+    ['a lower limit on one store', 1, 2, [200, 429]],
+    ['a higher limit on one store', 1, 5, [200, 200, 429]],
+    ['two stores with one prefix', 2, 1, [200, 200, 429]],
+  ] as const) {
+    const own = { prefix: `${name}/` }
+    const short = await limitedApp(t, { kv }, { limit: 3, windowMs: 300_000, validate: false }, own)
+    const long = await limitedApp(
+      t,
+      { kv },
+      { limit: longLimit, validate: false, ...(stores === 1 && { store: short.store }) },
+      own,
+    )
+    for (let sent = 0; sent < 3; sent++) t.equal(await short.status(), 200)
+    const statuses: number[] = []
+    for (const at of expected.keys()) {
+      await kv.delete(`${name}/client`) // the short window ends
+      statuses.push(await (at === 0 ? short : long).status())
+    }
+    t.same(statuses, expected, name)
+  }
 }
