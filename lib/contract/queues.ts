@@ -278,8 +278,8 @@ export const queueVerbs = {
     lane: 'claims',
     isBrief: true,
   }),
-  /** Reports completions after the worker's lease was lost. */
-  'queues.succeed': verb({
+  /** Reports the ends of attempts after the worker's lease was lost. */
+  'queues.endLate': verb({
     params: v.strictObject({ queue: name, ends: atMost(end, jobsPerCommand) }),
     result: returns<null>(),
     effect: 'write',

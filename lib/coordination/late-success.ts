@@ -10,7 +10,7 @@ import type { HolderWorld } from './world.js'
 const deadlineMs = 5_000
 
 /** Repeats the report through an outage, until `withdrawn` aborts. Never rejects. */
-export async function reportLateSuccess<V extends 'runs.succeed' | 'queues.succeed'>(
+export async function reportLateSuccess<V extends 'runs.succeed' | 'queues.endLate'>(
   { caller, clock, random }: HolderWorld,
   verb: V,
   report: Params<V>,

@@ -196,3 +196,7 @@ export function asText(bytes: Uint8Array): string {
 export function asBytes(text: string): Uint8Array {
   return Buffer.from(text, 'latin1')
 }
+
+export function isFailure({ outcome }: { readonly outcome: (typeof endOutcomes)[number] }): boolean {
+  return outcome === 'failed' || outcome === 'final' || outcome === 'timeout'
+}

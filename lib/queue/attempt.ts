@@ -155,7 +155,7 @@ export class Attempt {
       this.#end(!isOverdue && this.#maySucceed() ? this.#completion(value) : this.#abortedEnding())
     } catch (error) {
       starter.stopwatches.charge(this.#watch, 'unknown')
-      this.#end(this.#aborted === undefined ? this.#failure(error) : this.#abortedEnding())
+      this.#end(this.#maySucceed() ? this.#failure(error) : this.#abortedEnding())
     }
   }
 

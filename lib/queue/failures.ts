@@ -2,6 +2,7 @@
 import { isError, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { HolderWorld } from '../coordination/world.js'
+import { isFailure } from '../model/queue.js'
 import { unpackData } from '../wire/job-data.js'
 import type { Attempt, AttemptWorld, Ending } from './attempt.js'
 import { errorText, stackText } from './error-text.js'
@@ -21,12 +22,12 @@ export class Failures {
     this.#world = world
   }
 
-  /** @param report `unsure` if the lease was lost before the cluster answered. */
-  ended(attempt: Attempt, { outcome, keys }: Ending, report: 'recorded' | 'unsure'): void {
-    if (outcome === 'failed' || outcome === 'final' || outcome === 'timeout') {
-      const failuresLeft = outcome === 'final' ? 1 : attempt.taken[5]
-      this.#track(this.#failed(attempt, report === 'recorded' ? failuresLeft : undefined))
-    } else if (keys !== undefined && this.#world.onFailed !== undefined) this.#track(this.#checkCommit(attempt))
+  /** @param lateReport Given if the lease was lost before the cluster answered. Only the job's record then says what counted. */
+  ended(attempt: Attempt, ending: Ending, lateReport?: Promise<unknown>): void {
+    if (isFailure(ending)) {
+      const failuresLeft = ending.outcome === 'final' ? 1 : attempt.taken[5]
+      this.#track(lateReport?.then(() => this.#failed(attempt, undefined)) ?? this.#failed(attempt, failuresLeft))
+    } else if (ending.keys !== undefined && this.#world.onFailed !== undefined) this.#track(this.#checkCommit(attempt))
   }
 
   async settled(): Promise<void> {

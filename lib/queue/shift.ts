@@ -8,7 +8,7 @@ import type { Params } from '../contract/control.js'
 import type { Revocation, TakenJob, WorkerNotice } from '../contract/queues.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import type { HolderWorld } from '../coordination/world.js'
-import { jobsPerCommand } from '../model/queue.js'
+import { isFailure, jobsPerCommand } from '../model/queue.js'
 import { Attempt, type AttemptWorld, type Ending } from './attempt.js'
 import { fitting } from './batch.js'
 import type { Failures } from './failures.js'
@@ -18,8 +18,8 @@ export type End = Params<'queues.exchange'>['ends'][number]
 
 export interface ShiftWorld extends AttemptWorld, Pick<HolderWorld, 'random' | 'caller'> {
   readonly failures: Failures
-  /** Takes the completions that the lease can no longer report. */
-  succeededLate(ends: readonly End[]): void
+  /** Takes the ends that the lease can no longer report. Never rejects. */
+  readonly reportLate: (ends: readonly End[], after?: Promise<void>) => Promise<void>
 }
 
 interface Report extends Weight {
@@ -29,6 +29,8 @@ interface Report extends Weight {
 
 /** Without a leader, the next handler starts after this time. */
 const roundTripMs = 1_000
+/** Without a leader, the log and `onFailed` wait this long for the report of a failure. */
+const lateReportMs = 5_000
 
 export class Shift {
   readonly id: string
@@ -110,13 +112,13 @@ export class Shift {
       const jobs = await this.#lease.call('queues.exchange', { queue, lease: this.#lease.id, worker: this.id, turn, ends, take })
       // The leader wakes only a worker whose last exchange left a slot empty.
       this.#isWoken ||= jobs.length === take && take < free
-      for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end, 'recorded')
+      for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end)
       for (const job of jobs) this.#start(job, turn)
     } catch (error) {
-      this.#reportLate(reports)
       // Renewals would keep the unreported jobs for ever.
       const words = `the lease is lost: the report of queue ${queue} was refused: ${messageOf(error)}`
       void this.#lease.close(new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: 0 }, { cause: error }))
+      this.#reportLate(reports)
     }
     this.#world.starter.atBreak(() => void this.#exchange())
   }
@@ -126,9 +128,11 @@ export class Shift {
   }
 
   #reportLate(reports: readonly Report[]): void {
-    const successes = reports.map(({ end }) => end).filter(({ outcome }) => outcome === 'completed')
-    if (successes.length > 0) this.#world.succeededLate(successes)
-    for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end, 'unsure')
+    const [{ reportLate, failures, clock }, ends] = [this.#world, reports.map(({ end }) => end)]
+    void reportLate(ends.filter(({ outcome }) => outcome === 'completed'))
+    // A failure follows the end of the lease, because that decides whether the job is dead.
+    const reported = settlesWithin(reportLate(ends.filter(isFailure), this.#lease.close(undefined)), clock, lateReportMs)
+    for (const { attempt, end } of reports) failures.ended(attempt, end, reported)
   }
 
   #start(job: TakenJob, turn: string): void {

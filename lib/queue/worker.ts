@@ -52,7 +52,7 @@ export class Worker {
       starter: starterOf(holder.world.clock),
       warn: this.#warn.bind(this),
     }
-    this.#world = { ...world, failures: new Failures(world), succeededLate: (ends) => this.#reportLate(ends) }
+    this.#world = { ...world, failures: new Failures(world), reportLate: this.#reportLate.bind(this) }
   }
 
   /** @throws {SkeinError} ERR_SKEIN_STOPPED */
@@ -98,10 +98,12 @@ export class Worker {
     }
   }
 
-  #reportLate(ends: readonly End[]): void {
-    const [{ world, stopped }, { queue }] = [this.#holder, this.#terms]
-    const [earlier, report] = [this.#lateReports, reportLateSuccess(world, 'queues.succeed', { queue, ends }, stopped)]
+  async #reportLate(ends: readonly End[], after = Promise.resolve()): Promise<void> {
+    if (ends.length === 0) return
+    const [{ world, stopped }, { queue }, earlier] = [this.#holder, this.#terms, this.#lateReports]
+    const report = after.then(() => reportLateSuccess(world, 'queues.endLate', { queue, ends }, stopped))
     this.#lateReports = report.then(() => earlier)
+    await report
   }
 
   async #finishReports(): Promise<void> {

@@ -274,3 +274,24 @@ t.test('a block counts for the handler that returns from it, or else for all in 
   t.same(after(3_000), [1_050, 2_250, 1_050])
   t.same(after(100_000, 1), [44_250, 102_250, 44_250], 'at most a minute is left out')
 })
+
+t.test(
+  'a failure after a lost lease keeps its stack, ends the job if it is final, and tells onFailed of the death',
+  async (t) => {
+    const { cluster, a, queue, ofA, jobOf } = await open()
+    const heard: string[] = []
+    async function render({ id }: Job) {
+      await pause(a.clock, 100)
+      a.network = 'cut'
+      await pause(a.clock, 2_500)
+      a.network = 'up'
+      throw id === 'a' ? new FinalError('bad page') : new Error('bad page')
+    }
+    ofA.work(render, { leaseMs: 2_000, onFailed: (_, { id, isDead }) => heard.push(`${id} ${isDead}`) })
+    await cluster.settle(queue.addMany(jobsOf('ab', { attemptsMax: 1, group: 'g' })))
+    await cluster.run(25_000)
+    t.same(heard, ['a true', 'b false', 'b false', 'b true'])
+    for (const id of 'ab') t.match((await jobOf(id)).errors.at(-1), { node: 'a', message: 'bad page', stack: /at render/ })
+    t.hasStrict((await cluster.settle(queue.status())).totals, { dead: 2, lost: 4, failed: 1 })
+  },
+)

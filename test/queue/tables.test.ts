@@ -178,7 +178,7 @@ class Model {
     const ends = [{ id: job.id, turn: 'older', outcome: 'completed' } as const, { id: job.id, turn: run.turn, outcome }]
     this.#run(
       type === 'late'
-        ? { op: 'queue.succeed', queue, ends }
+        ? { op: 'queue.endLate', queue, ends }
         : { op: 'queue.exchange', queue, lease: this.#lease, turn, ends, take: 0 },
     )
     run.phase = 'over'

@@ -83,8 +83,8 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
       keeper()?.exchanged(keyIn(context.namespace, exchange.queue), worker, exchange.take - jobs.length)
       return jobs.map(hasJobControl(store.view()) ? takenJob : takenJobOfLevel5)
     },
-    'queues.succeed': async (report, context) => {
-      await submit({ op: 'queue.succeed', ...report }, context)
+    'queues.endLate': async (report, context) => {
+      await submit({ op: 'queue.endLate', ...report }, context)
       return null
     },
     'queues.cancel': async (which, context) => (await submit({ op: 'queue.cancel', ...which }, context)).result ?? 0,

@@ -107,8 +107,9 @@ export function withError(
   message: string,
   stack = '',
 ): Tries {
-  const error = { attempt: tries.attempt, atMs: draft.atMs, node: hold?.node ?? '', reason, message, ...(stack && { stack }) }
   const [earlier, last] = [tries.errors.slice(1 - errorsKept), tries.errors.at(-1)]
+  const node = (hold ?? last)?.node ?? ''
+  const error = { attempt: tries.attempt, atMs: draft.atMs, node, reason, message, ...(stack && { stack }) }
   // Most retries fail in the same place.
   return { ...tries, errors: [...(last?.stack === stack ? earlier.with(-1, { ...last, stack: '' }) : earlier), error] }
 }

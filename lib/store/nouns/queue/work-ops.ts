@@ -6,6 +6,7 @@ import {
   dataBytesMax,
   endOutcomes,
   type Hold,
+  isFailure,
   isRevoked,
   type JobError,
   type JobRecord,
@@ -53,16 +54,16 @@ export const workOps = {
     },
     ({ ends }) => (ends.some(({ stack }) => stack !== undefined) ? { what: 'stack', level: jobControlLevel } : undefined),
   ),
-  /** Completes jobs whose worker has lost its lease. The lease may not have ended here yet. After a refused commit, the job runs again. */
-  'queue.succeed': operationInNamespace(
+  /** Ends attempts whose worker has lost its lease. The lease may not have ended here yet. After a refused commit, the job runs again. */
+  'queue.endLate': operationInNamespace(
     { level: jobControlLevel, isAnonymous: true, fields: { queue: string, ends: array(end) } },
     (draft, { queue, ends, namespace }) => {
       const [key, counts] = [keyIn(namespace, queue), {}]
       for (const each of ends) {
         const job = draft.tables.queues.index(key).get(each.id)
-        if (job === undefined || each.outcome !== 'completed') continue
-        if (job.hold?.turn === each.turn) endAttempt(draft, job, each, namespace, counts)
-        else if (job.tries.lostTurn === each.turn) tryToComplete(draft, job, each, namespace, counts)
+        if (job === undefined) continue
+        if (job.hold?.turn === each.turn && each.outcome === 'completed') endAttempt(draft, job, each, namespace, counts)
+        else if (job.tries.lostTurn === each.turn) endLostAttempt(draft, job, each, namespace, counts)
       }
       tidyAfter(draft, key, ends.length, namespace, counts)
     },
@@ -104,6 +105,16 @@ function endAttempt(draft: Draft, job: JobRecord, end: End, namespace: string | 
     const error = tryToComplete(draft, job, end, namespace, counts)
     if (error !== undefined) fail(draft, job, noted(draft, job, namespace, 'commit', { error }), 'retry', counts)
   }
+}
+
+/** The outage may have caused a failure, so its error is kept, but only a final one ends the job. */
+function endLostAttempt(draft: Draft, job: JobRecord, end: End, namespace: string | undefined, counts: Counts): void {
+  const { outcome } = end
+  if (outcome === 'completed') tryToComplete(draft, job, end, namespace, counts)
+  if (!isFailure(end)) return
+  const tries = withoutLostTurn(noted(draft, job, namespace, outcome === 'timeout' ? outcome : 'failed', end))
+  if (outcome === 'final' && job.state !== 'dead') fail(draft, job, tries, 'final', counts)
+  else writeJob(draft, moved(job, job.state, job.atMs, tries))
 }
 
 /** Returns why the commit was refused. */
