@@ -10,6 +10,7 @@ import type { Service } from '../../model/service.js'
 import type { Op } from '../../store/command.js'
 import { admitService } from '../../store/nouns/namespace/admit.js'
 import { backlogOf } from '../../store/nouns/queue/queries.js'
+import { startsLeft } from '../../store/nouns/queue/rate.js'
 import { withReplicas } from '../../store/nouns/service/autoscale.js'
 import type { View } from '../../store/view.js'
 import { policyOf } from '../rollout/policy.js'
@@ -44,7 +45,7 @@ export function scalableOf(view: View, service: Service, nowMs: number, whySleep
     autoscale,
     count,
     reserve: resolved.task.reserve,
-    backlog: autoscale.queue && backlogIn(view, keyIn(service.namespace, autoscale.queue.name)),
+    backlog: autoscale.queue && backlogIn(view, keyIn(service.namespace, autoscale.queue.name), nowMs),
     running,
     countAgeMs: nowMs - count.atMs,
     isGrowing: count.hasGrown === true && nowMs - count.atMs < surgeMs,
@@ -85,9 +86,11 @@ function lacksStandIn(standings: Standings, nowMs: number): boolean {
   return isSlow && tasks.every((task) => standings.of(task) < standing.onTrial)
 }
 
-function backlogIn({ queues }: View, key: string): Backlog {
-  const { completed = 0, failed = 0, settings } = queues.record(key) ?? {}
-  return { jobs: backlogOf(queues, key), ended: completed + failed, concurrencyMax: settings?.concurrencyMax }
+function backlogIn({ queues }: View, key: string, nowMs: number): Backlog {
+  const [record, jobs] = [queues.record(key), backlogOf(queues, key)]
+  const { completed = 0, failed = 0, settings } = record ?? {}
+  const withinRate = record === undefined ? jobs : queues.index(key).count('active') + Math.max(1, startsLeft(record, nowMs))
+  return { jobs, ended: completed + failed, concurrencyMax: Math.min(settings?.concurrencyMax ?? jobs, withinRate) }
 }
 
 /** The proxy of an earlier release would answer 503 for a sleeping service. */

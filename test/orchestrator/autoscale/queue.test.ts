@@ -165,3 +165,13 @@ t.test("a lease cannot name another namespace's task", async (t) => {
   cluster.apply({ op: 'lease.task', lease: [...cluster.tables.leases.all()][1]!.id, task: `${cluster.id}.1.1` })
   t.same([...cluster.tables.leases.ofService(cluster.id)], [])
 })
+
+t.test('a backlog that waits for its rate gets no idle replicas', async (t) => {
+  const { cluster, add, take, end, configure } = open()
+  configure(false, { rateMax: 3, rateWindowMs: 3_600_000 })
+  add(100)
+  t.equal(cluster.run(3, idle), 3)
+  take(3)
+  end()
+  t.equal(cluster.run(60, idle), 1)
+})
