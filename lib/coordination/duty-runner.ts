@@ -88,7 +88,7 @@ export class DutyRunner {
     const own = new AbortController()
     const unlisten = whenAborted(claim.signal, () => own.abort(claim.signal.reason))
     const limit = this.#limit(own, timeoutMs)
-    const turn = { signal: guarded(own.signal, claim.lease), fence: BigInt(fence), node: this.world.self().node }
+    const turn = { signal: guarded(own.signal, () => claim.signal.aborted), fence: BigInt(fence), node: this.world.self().node }
     const { ended, result: settled } = this.#call(work, turn)
     this.#work = ended
     const outcome = await settled

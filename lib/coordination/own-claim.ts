@@ -28,7 +28,7 @@ export class OwnClaim implements ClaimListener {
   constructor(lease: HeldLease, ticket: string) {
     this.lease = lease
     this.ticket = ticket
-    this.signal = guarded(this.#ended.signal, lease)
+    this.signal = guarded(this.#ended.signal, () => lease.isLive() || this.#ended.abort(lease.signal.reason))
   }
 
   /** Aborts when the leader wants the duty on another peer, or when `signal` aborts. */
@@ -100,10 +100,13 @@ export class OwnClaim implements ClaimListener {
   }
 }
 
-/** Makes the signal check the lease whenever it is read. Code that blocked the event loop then sees the abort at once. */
-export function guarded(signal: AbortSignal, lease: Pick<HeldLease, 'isLive'>): AbortSignal {
+/**
+ * Makes the signal check the lease whenever it is read. Code that blocked the event loop then sees the abort at once.
+ * @param check Aborts the signal if its lease has ended. The lease aborts its signals in turn, and a listener may read a later one.
+ */
+export function guarded(signal: AbortSignal, check: () => unknown): AbortSignal {
   const isAborted = (): boolean => {
-    lease.isLive()
+    check()
     return Reflect.get(AbortSignal.prototype, 'aborted', signal)
   }
   const throwIfAborted = (): void => {

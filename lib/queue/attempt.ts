@@ -185,7 +185,9 @@ export class Attempt {
   }
 
   #ownSignal(): AbortSignal {
-    this.#signal ??= new JobSignal(this.#lease)
+    this.#signal ??= new JobSignal(() => {
+      if (!this.#lease.isLive() && this.#phase === 'running') this.#abortSignal(this.#lease.signal.reason, 'lease')
+    })
     if (this.#aborted !== undefined) this.#signal.abort(this.#aborted.reason)
     return this.#signal.signal
   }

@@ -1,6 +1,5 @@
 /** The signal of one attempt. It knows whether the handler may have seen the abort, and so may have returned before its work was done. */
 import { getEventListeners } from 'node:events'
-import type { HeldLease } from '../coordination/held-lease.js'
 import { guarded } from '../coordination/own-claim.js'
 
 export class JobSignal {
@@ -9,18 +8,18 @@ export class JobSignal {
   #isAborted = false
   #isSeen = false
 
-  constructor(lease: HeldLease) {
-    const look = (): boolean => {
+  /** @param check As for `guarded`. */
+  constructor(check: () => void) {
+    const look = (): void => {
       // After a pause, a handler's timer can fire before that of the lease, while another worker already has the job.
-      const isLive = lease.isLive()
+      check()
       this.#isSeen ||= this.#isAborted
-      return isLive
     }
     const reason = (): unknown => {
       look()
       return Reflect.get(AbortSignal.prototype, 'reason', this.signal)
     }
-    Object.defineProperty(guarded(this.signal, { isLive: look }), 'reason', { get: reason })
+    Object.defineProperty(guarded(this.signal, look), 'reason', { get: reason })
   }
 
   get isSeen(): boolean {
