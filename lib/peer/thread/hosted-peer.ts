@@ -12,11 +12,15 @@ import type { Facts, Readings, ThreadCalls } from './protocol.js'
 /** `stall` is measured in the app. */
 const forwarded = { leader: 0, role: 0, member: 0 } satisfies Record<Exclude<keyof PeerEvents, 'stall'>, 0>
 
+/** A hung app's peer that is elected leads this long. With less, a cluster whose apps all hang would do little but elect. */
+const hungLeadMs = 5_000
+
 export class HostedPeer implements RemoteApp, Holders {
   hasLeaderWork = false
   readonly #host: Host
   #state: PeerState | undefined
   #term: number | undefined
+  #cancelHandOver: (() => void) | undefined
 
   constructor(host: Host) {
     this.#host = host
@@ -47,6 +51,8 @@ export class HostedPeer implements RemoteApp, Holders {
   leadsIn(term: number | undefined): void {
     this.#term = term
     this.#host.urgent({ type: 'leads', term })
+    this.#cancelHandOver?.()
+    if (term !== undefined) this.#cancelHandOver = this.#state?.clock.after(hungLeadMs, () => this.#handOverIfHung())
   }
 
   managerLost(): void {
