@@ -1,6 +1,7 @@
 /** The keys of one store of sessions or counts. */
 
 import { createHash } from 'node:crypto'
+import { type Clock, clockKey } from '../base/clock.js'
 import { systemClock } from '../base/system.js'
 import type { KeyEntry, KV } from '../contract/kv.js'
 import { transactionItemsMax } from '../model/kv.js'
@@ -11,11 +12,13 @@ export type Remaining = () => { readonly deadlineMs: number }
 export class KeySpace {
   readonly kv: KV
   readonly prefix: string
+  readonly #clock: Clock
   readonly #deadlineMs: number
   readonly #lastTurns = new Map<string, Promise<unknown>>()
 
-  constructor(kv: KV, prefix: string, deadlineMs = 10_000) {
+  constructor(kv: KV & { readonly [clockKey]?: Clock }, prefix: string, deadlineMs = 10_000) {
     this.kv = kv
+    this.#clock = kv[clockKey] ?? systemClock
     this.prefix = prefix
     this.#deadlineMs = deadlineMs
   }
@@ -32,8 +35,8 @@ export class KeySpace {
 
   /** Starts the time limit of one operation. */
   begin(): Remaining {
-    const endMs = systemClock.now() + this.#deadlineMs
-    return () => ({ deadlineMs: Math.max(1, Math.floor(endMs - systemClock.now())) })
+    const endMs = this.#clock.now() + this.#deadlineMs
+    return () => ({ deadlineMs: Math.max(1, Math.floor(endMs - this.#clock.now())) })
   }
 
   /** Runs the operations on one key in order, so that they do not conflict. Waiting counts against the time limit. */

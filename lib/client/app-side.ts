@@ -1,7 +1,9 @@
 /** The part of a peer or client that runs the app's code: the public calls, and the holders of locks, duties and jobs. */
+
 import type { Cluster } from '../contract/cluster.js'
 import type { Replication } from '../contract/machines.js'
 import { Coordinator } from '../coordination/index.js'
+import { callClockOf } from '../coordination/world.js'
 import { replicationOver } from '../machines/index.js'
 import { clusterOver } from './cluster.js'
 import { CallQueue } from './connection/call-queue.js'
@@ -24,7 +26,8 @@ export class AppSide implements Holders {
   readonly #namespaces: NamespaceApis
 
   constructor(world: ApiWorld) {
-    const { clock, logger, machines, refusesMachines } = world
+    const { logger, machines, refusesMachines } = world
+    const clock = callClockOf(world)
     const caller = new CallQueue(new PutGatherer(world.caller, clock), clock)
     this.#coordinator = new Coordinator({ ...world, caller })
     this.#namespaces = new NamespaceApis({ ...world, caller })

@@ -5,7 +5,7 @@ import type { ControlCaller } from '../contract/control.js'
 import type { KV } from '../contract/kv.js'
 import type { Replication } from '../contract/machines.js'
 import { Coordinator } from '../coordination/index.js'
-import type { HolderWorld } from '../coordination/world.js'
+import { callClockOf, type HolderWorld } from '../coordination/world.js'
 import { type OwnMachines, replicationOver } from '../machines/index.js'
 import { clusterOver } from './cluster.js'
 import { callerIn } from './namespaces.js'
@@ -70,7 +70,8 @@ export class NamespaceApis {
 
   #make(name: string): Cluster & Replication {
     const world = worldIn(name, this.#world)
-    const { caller, clock, logger, machines, refusesMachines } = world
+    const { caller, logger, machines, refusesMachines } = world
+    const clock = callClockOf(world)
     const coordinator = new Coordinator(world)
     if (this.#isStopped) void coordinator.stop()
     const cluster = clusterOver(caller, clock, (head) => coordinator.processLease(head), logger)

@@ -19,7 +19,7 @@ import { acquireLock, unlessHeld } from './lock.js'
 import { OwnLocks } from './own-locks.js'
 import { RefusalQueue } from './refusal-queue.js'
 import { holdForSchedule } from './schedule.js'
-import type { HolderWorld } from './world.js'
+import { callClockOf, type HolderWorld } from './world.js'
 
 /** How long a stop waits for each answer of the cluster. Without an answer, the leases expire by themselves. */
 const farewellMs = 1_000
@@ -87,7 +87,7 @@ export class Coordinator {
     duties: {
       list: (o) => this.#list('duties.list', {}, o),
       run: async (name, o) => {
-        const [{ clock, caller }, label] = [this.#world, labelOf('schedule', name)]
+        const [{ caller }, clock, label] = [this.#world, callClockOf(this.#world), labelOf('schedule', name)]
         const rest = countdown(clock, headOf('duties.run', o))
         // `cron` returns before the cluster knows the schedule.
         const queued = this.#named.get(name)?.queued ?? Promise.resolve()

@@ -10,7 +10,7 @@ import { labelOf, termsOf, unexpected } from './duty-options.js'
 import type { LeasePool } from './lease-pool.js'
 import { OwnClaim } from './own-claim.js'
 import type { OwnLocks } from './own-locks.js'
-import type { HolderWorld } from './world.js'
+import { callClockOf, type HolderWorld } from './world.js'
 
 type Reason = 'held' | 'no-answer'
 
@@ -31,7 +31,7 @@ export async function acquireLock(
   const terms = termsOf(label, o)
   const waitMs = o?.waitMs ?? o?.deadlineMs ?? Number.POSITIVE_INFINITY
   if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw unexpected(label, 'waitMs', 'expected milliseconds from 0', waitMs)
-  const { clock, random } = world
+  const [clock, { random }] = [callClockOf(world), world]
   const endMs = clock.now() + waitMs
   const answerMs = Math.min(deadlineMs, Math.max(waitMs, answerMsMin))
   const givenUp = new AbortController()

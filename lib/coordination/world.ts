@@ -8,6 +8,8 @@ import type { LeaseTerms, Upkeep } from './upkeep.js'
 export interface HolderWorld {
   readonly caller: ControlCaller
   readonly clock: Clock
+  /** With a thread: a clock that leaves out the app's blocks. */
+  readonly callClock?: Clock
   readonly random: Random
   readonly logger: Pick<Logger, 'warn'>
   /** A client has no epoch. */
@@ -26,4 +28,9 @@ export interface HolderWorld {
   detour?(): ControlCaller | undefined
   /** True if so many managers refuse this peer's connections that the rest are no majority. Never rejects. */
   isRefused?(): Promise<boolean>
+}
+
+/** The clock for the time limits of calls. */
+export function callClockOf(world: HolderWorld): Clock {
+  return world.callClock ?? world.clock
 }

@@ -4,7 +4,7 @@ import { isSkeinError, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { CallHead } from '../contract/call.js'
 import type { Result } from '../contract/control.js'
-import type { HolderWorld } from '../coordination/world.js'
+import { callClockOf, type HolderWorld } from '../coordination/world.js'
 import type { NewJob } from '../model/queue.js'
 import { fitting, soon } from './batch.js'
 import type { KeyChanges, Weight } from './input.js'
@@ -36,7 +36,7 @@ export class Adder {
   #knowsReplace = false
 
   constructor(world: HolderWorld, queue: string) {
-    this.#world = world
+    this.#world = { ...world, clock: callClockOf(world) }
     this.#queue = queue
   }
 

@@ -1,9 +1,11 @@
 /** Awaits the results of one queue's jobs. Waits that begin together share a stream. */
+
 import { whenAborted } from '../base/abort.js'
 import { SkeinError } from '../base/errors.js'
 import { awaitedIdsMax, type JobEnding } from '../contract/queues.js'
 import { follow } from '../coordination/follow.js'
 import type { Holder } from '../coordination/holder.js'
+import { callClockOf } from '../coordination/world.js'
 import { unpackData } from '../wire/job-data.js'
 import { soon } from './batch.js'
 
@@ -51,7 +53,7 @@ export class Results {
       const late = () =>
         new SkeinError('ERR_SKEIN_TIMEOUT', `${label}: not finished within ${timeoutMs} ms`, { what: 'result', timeoutMs })
       undo.push(whenAborted(signal, () => giveUp(aborted())))
-      if (timeoutMs > 0) undo.push(this.#holder.world.clock.after(timeoutMs, () => giveUp(late())))
+      if (timeoutMs > 0) undo.push(callClockOf(this.#holder.world).after(timeoutMs, () => giveUp(late())))
     }).finally(() => {
       for (const each of undo) each()
     })

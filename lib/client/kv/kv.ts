@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import { assert } from '../../base/assert.js'
 import { toBytes } from '../../base/bytes.js'
-import type { Clock } from '../../base/clock.js'
+import { type Clock, clockKey } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
@@ -34,7 +34,7 @@ export function kvOver(
   warnings: OptionWarnings,
   processLease: ProcessLease | undefined,
   logger: Pick<Logger, 'warn'> = silentLogger,
-): KV {
+): KV & { readonly [clockKey]: Clock } {
   const ephemeralKeys = new EphemeralKeys(logger)
   const call = async <V extends Verb>(verb: V, params: Params<V>, head: CallHead) =>
     await caller.call(verb, readParams(verb, params), head)
@@ -74,6 +74,7 @@ export function kvOver(
     return (await caller.call('kv.get', readParams('kv.get', { key, stale: o?.stale ?? false }, name), head)) ?? undefined
   }
   return {
+    [clockKey]: clock,
     get: (key, o) => get('kv.get', key, o),
     getText: async (key, o) => textOf((await get('kv.getText', key, o))?.value),
     getJson: async (key, o) => parsed(key, textOf((await get('kv.getJson', key, o))?.value)),

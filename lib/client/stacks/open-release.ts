@@ -37,14 +37,15 @@ export class OpenRelease {
     this.#flow = flow
     this.#attempt = attempt
     this.#ref = begun && { stack: attempt.stack, id: begun.id }
-    this.#claimedAtMs = flow.clock.now()
+    this.#claimedAtMs = flow.clock.wallMs()
   }
 
   /** The options for a write. @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a later deploy or a removal has taken over */
   async claim(call = this.#flow.call, handover?: readonly string[]): Promise<Call> {
     const [{ cluster, clock }, { place }] = [this.#flow, this.#attempt]
-    if (this.#ref !== undefined && (this.#stage !== 'writing' || clock.now() >= this.#claimedAtMs + claimMs / 3)) {
-      const askedAtMs = clock.now()
+    // The claim also ages during a block of the app, which `now` may leave out.
+    const askedAtMs = clock.wallMs()
+    if (this.#ref !== undefined && (this.#stage !== 'writing' || Math.abs(askedAtMs - this.#claimedAtMs) >= claimMs / 3)) {
       const report = { ...this.#ref, stage: 'writing', ...(place !== undefined && { place }) } as const
       // The wait must outlast the claim of a deploy that has died.
       this.number = (await cluster.releases.report(report, { deadlineMs: 3 * claimMs, ...call })) ?? this.number

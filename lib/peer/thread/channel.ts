@@ -1,7 +1,9 @@
 /** Calls in both directions between the app and its thread. The calls and answers of one moment travel as one message. */
+
 import type { MessagePort } from 'node:worker_threads'
 import { whenAborted } from '../../base/abort.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
+import { real } from '../../base/timers.js'
 import { pack, packError, type Tally, unpack } from './values.js'
 
 /** A method takes one argument, and a signal if its caller gave one. */
@@ -28,9 +30,12 @@ export class Channel<Own, Other extends Methods<Other>> {
 
   constructor(port: MessagePort) {
     this.#port = port
-    port.on('message', (batch: readonly Message[]) => {
-      for (const message of batch) this.#receive(message)
-    })
+    // Node takes up to 1,000 messages in one turn, also those that arrive meanwhile. Handling them at once would starve timers and I/O.
+    port.on('message', (batch: readonly Message[]) =>
+      real.setImmediate(() => {
+        for (const message of batch) this.#receive(message)
+      }),
+    )
   }
 
   serve(methods: Partial<Own>): void {

@@ -1,4 +1,4 @@
-/** Notices an app whose event loop no longer turns. It needs no timer in the app, which may have faked its timers. */
+/** Notices an app whose event loop no longer turns. */
 import type { Clock } from '../../base/clock.js'
 
 interface HangWorld {
@@ -6,16 +6,21 @@ interface HangWorld {
   readonly hangMs: number
   /** Resolves in a turn of the app's event loop. */
   ping(): Promise<void>
+  /** Changes while the loop turns. The answer to a ping can wait behind two blocks in a row. */
+  turns(): number
   /** A hang is reported again after each `hangMs`. */
   changed(state: 'hangs' | 'runs'): void
 }
 
-export function watchHangs({ clock, hangMs, ping, changed }: HangWorld): void {
+export function watchHangs({ clock, hangMs, ping, turns, changed }: HangWorld): void {
   const everyMs = Math.min(hangMs / 10, 1_000)
   // Ticks are counted, so a pause of the whole process does not count against the app.
   const ticksMax = Math.ceil(hangMs / everyMs)
-  let unanswered = 0
+  let [unanswered, seen] = [0, turns()]
   clock.every(everyMs, () => {
+    const count = turns()
+    if (count !== seen && unanswered <= ticksMax) unanswered = Math.min(unanswered, 1)
+    seen = count
     if (unanswered > 0 && unanswered % ticksMax === 0) changed('hangs')
     if (unanswered++ > 0) return
     void ping().then(() => {

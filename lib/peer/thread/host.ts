@@ -43,7 +43,7 @@ export class Host {
   }
 
   start(): void {
-    const { ports, hangMs } = this.#data
+    const { ports, hangMs, cells } = this.#data
     let cause: unknown
     process.on('uncaughtExceptionMonitor', (error) => (cause = error))
     // A blocked app gets no event of its worker.
@@ -53,7 +53,13 @@ export class Host {
     })
     ports.questions.on('message', ([method, argument]: [string, unknown]) => this.#answer(method, argument))
     this.channel.serve({ ping: () => this.#beat(), flush: async () => await this.outbox.sent })
-    watchHangs({ clock: systemClock, hangMs, ping: () => this.channel.tell('ping'), changed: (state) => this.#appIs(state) })
+    watchHangs({
+      clock: systemClock,
+      hangMs,
+      ping: () => this.channel.tell('ping'),
+      turns: () => Atomics.load(cells, cell.turns),
+      changed: (state) => this.#appIs(state),
+    })
   }
 
   serveCluster(world: ApiWorld): void {

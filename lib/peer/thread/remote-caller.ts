@@ -1,27 +1,12 @@
 /** The app's calls and streams, passed to its thread. */
 import { whenAborted } from '../../base/abort.js'
-import type { Clock } from '../../base/clock.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import type { ApiWorld } from '../../client/namespace-apis.js'
 import { type ControlCaller, traitsOf, unknownOutcome } from '../../contract/control.js'
+import { callClockOver } from './call-clock.js'
 import { RemoteLease } from './remote-lease.js'
 import type { Thread } from './thread.js'
-
-/** A timer that is this late waits this much longer, once. The thread's answers were held up by the same block. */
-const lateMs = 250
-
-const patientClock: Clock = {
-  ...systemClock,
-  after(delayMs, act) {
-    const dueMs = systemClock.now() + delayMs
-    let cancel = systemClock.after(delayMs, () => {
-      if (delayMs < lateMs || systemClock.now() - dueMs < lateMs) act()
-      else cancel = systemClock.after(lateMs, act)
-    })
-    return () => cancel()
-  },
-}
 
 export class RemoteCaller implements ControlCaller {
   readonly #thread: Thread
@@ -36,10 +21,11 @@ export class RemoteCaller implements ControlCaller {
     return this.#thread.ended
   }
 
-  get world(): Omit<ApiWorld, 'self'> {
+  makeWorld(): Omit<ApiWorld, 'self'> {
     return {
       caller: this,
-      clock: patientClock,
+      clock: systemClock,
+      callClock: callClockOver(systemClock, this.stopping),
       random: systemRandom,
       logger: this.#thread.logger,
       task: process.env.SKEIN_TASK,

@@ -1,6 +1,8 @@
 /** The app's handle of its thread: calls, synchronous questions, urgent messages, and the thread's end. */
+
 import { setMaxListeners } from 'node:events'
 import { receiveMessageOnPort, type Worker } from 'node:worker_threads'
+import { whenAborted } from '../../base/abort.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { systemClock } from '../../base/system.js'
@@ -42,6 +44,8 @@ export class Thread {
     this.channel = new Channel(ports.calls)
     this.channel.serve({ ping: () => undefined, notices: (notices) => this.#takeNotices(notices) })
     setMaxListeners(0, this.ended)
+    const endTurns = systemClock.every(o.hangMs / 60, () => Atomics.add(this.cells, cell.turns, 1))
+    whenAborted(this.ended, endTurns)
     ports.urgent.on('message', (message) => this.#takeUrgent(message))
     worker.on('error', (error) => this.#died(error)).on('exit', (code) => this.#died(`exit code ${code}`))
   }

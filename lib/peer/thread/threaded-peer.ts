@@ -80,7 +80,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     this.#last = readings
     this.#endpoints = remoteEndpoints(thread, caller, clients)
     const [self, mayLead] = [() => ({ node: this.id }), () => this.#facts.mayLead]
-    this.#app = new AppSide({ ...caller.world, self, mayLead, refusesMachines: true })
+    this.#app = new AppSide({ ...caller.makeWorld(), self, mayLead, refusesMachines: true })
     thread.onLeads = (term) => {
       this.#remember({ leading: term !== undefined })
       this.#app.leadsIn(term)

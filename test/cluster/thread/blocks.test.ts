@@ -1,8 +1,10 @@
 // What a blocked app keeps and loses. No turn of the event loop passes between a loss and the reading of its signal.
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { promisify } from 'node:util'
 import { BroadcastChannel, type Worker } from 'node:worker_threads'
 import t from 'tap'
+import { sessionStore } from '../../../lib/adapters/express-session.js'
 import { deferred } from '../../../lib/base/deferred.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { type Cluster, connect, createPeer } from '../../../lib/index.js'
@@ -41,7 +43,15 @@ t.test('a peer and a client, blocked', async (t) => {
   await t.test('keep their locks beyond the lease', async (t) => {
     await using first = await peer.locks.acquire('a', { leaseMs: 5_000 })
     await using second = await client.locks.acquire('b', { leaseMs: 5_000 })
+    const [o, store] = [{ deadlineMs: 5_000 }, sessionStore(client, { deadlineMs: 5_000 })]
+    const calls = Promise.all([
+      client.locks.with('free', () => undefined, o),
+      client.kv.put('here', '', { ...o, ephemeral: true }),
+      createQueue(client, 'mail').add({}, o),
+      promisify(store.set.bind(store))('id', { cookie: { originalMaxAge: null } } as never),
+    ])
     block(5_500)
+    await t.resolves(calls, 'the block does not count against their calls')
     t.same([first.signal.aborted, second.signal.aborted, (await peer.locks.list()).items.length], [false, false, 2])
   })
 
@@ -49,10 +59,14 @@ t.test('a peer and a client, blocked', async (t) => {
     await peer.namespaces.create({ name: 'shop' })
     const shop = client.namespace('shop')
     const [lock, { job }] = [await shop.locks.acquire('a', { leaseMs }), await runningJob(shop)]
+    const signals = [lock.signal, job.signal, (await shop.locks.acquire('b', { leaseMs })).signal]
+    const seen: boolean[] = []
+    for (const signal of signals) signal.addEventListener('abort', () => seen.push(signals.every(({ aborted }) => aborted)))
     const evicted = peer.namespace('shop').duties.evict()
     await sent()
     t.ok(blockUntil(() => lock.signal.aborted && job.signal.aborted))
     t.match(lock.signal.reason, { code: 'ERR_SKEIN_LEASE_LOST', message: /the cluster has ended it/ })
+    t.same(seen, [true, true, true], 'no listener reads another signal of the lease as live')
     await evicted
   })
 

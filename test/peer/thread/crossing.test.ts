@@ -5,13 +5,16 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { systemClock } from '../../../lib/base/system.js'
+import { callClockOver } from '../../../lib/peer/thread/call-clock.js'
 import { Channel } from '../../../lib/peer/thread/channel.js'
 import { watchHangs } from '../../../lib/peer/thread/hang-watch.js'
 import { Host } from '../../../lib/peer/thread/host.js'
+import { HostedPeer } from '../../../lib/peer/thread/hosted-peer.js'
 import { Outbox } from '../../../lib/peer/thread/outbox.js'
 import type { Notice } from '../../../lib/peer/thread/protocol.js'
 import { RemoteCaller } from '../../../lib/peer/thread/remote-caller.js'
 import { pack, packError, unpack } from '../../../lib/peer/thread/values.js'
+import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
 const crossed = (value: unknown): unknown => unpack(structuredClone(pack(value)))
 
@@ -60,9 +63,15 @@ t.test('what waits for a blocked app is bounded, and the newest event arrives', 
 
 t.test('an app hangs once a ping is unanswered for hangMs, and runs again with the answer', async (t) => {
   const states: string[] = []
-  let [tick, answer] = [(): void => undefined, deferred()]
+  let [tick, answer, turns] = [(): void => undefined, deferred(), 0]
   const clock = { ...systemClock, every: (_: number, act: () => void) => (tick = act) }
-  watchHangs({ clock, hangMs: 60_000, ping: () => answer.promise, changed: (state) => void states.push(state) })
+  watchHangs({
+    clock,
+    hangMs: 60_000,
+    ping: () => answer.promise,
+    turns: () => turns,
+    changed: (state) => void states.push(state),
+  })
   for (const [seconds, expected] of [
     [60, []],
     [60, []],
@@ -75,6 +84,63 @@ t.test('an app hangs once a ping is unanswered for hangMs, and runs again with t
     await answer.promise
     t.same(states.splice(0), expected)
   }
+  for (let second = 1; second <= 100; second++) {
+    if (second === 50) turns++
+    tick()
+  }
+  t.same(states, [], 'two blocks in a row do not add up')
+})
+
+t.test('a peer that is elected while its app hangs hands over again', async (t) => {
+  for (const whyHung of [undefined, 'it hangs']) {
+    let handOvers = 0
+    const [clock, ignore] = [new ManualClock(), () => undefined]
+    const peer = new HostedPeer({ whyHung, urgent: ignore, serveCluster: ignore } as never)
+    peer.attach({} as never, { clock, usableManager: { handOver: () => handOvers++ } } as never)
+    for (const term of [2, undefined, 4]) peer.leadsIn(term)
+    clock.advance(5_000)
+    t.equal(handOvers, whyHung === undefined ? 0 : 1)
+  }
+})
+
+t.test('the time limit of a call leaves out blocks, and still ends', async (t) => {
+  const [timers, ended, firedAt] = [new ManualClock(), new AbortController(), [] as number[]]
+  let tick = (): void => undefined
+  const every = (_: number, act: () => void) => (tick = act)
+  const clock = callClockOver({ ...systemClock, now: () => timers.now(), after: timers.after.bind(timers), every }, ended.signal)
+  const beganMs = clock.now()
+  const turnsOf = (count: number, eachMs: number): void => {
+    for (let turn = 0; turn < count; turn++) {
+      timers.advance(eachMs)
+      tick()
+    }
+  }
+  const [, cancel] = [2_000, 2_100].map((ms) => clock.after(ms, () => firedAt.push(clock.now() - beganMs)))
+  turnsOf(4, 15_000)
+  t.same([clock.now() - beganMs, firedAt], [600, []])
+  cancel?.()
+  turnsOf(20, 100)
+  t.same(firedAt, [2_000])
+  ended.abort()
+  timers.advance(1_000)
+  t.equal(clock.now() - beganMs, 3_600)
+})
+
+t.test('the event loop turns between messages, also if the next is always there', async (t) => {
+  const { port1, port2 } = new MessageChannel()
+  t.teardown(() => port1.close())
+  const [done, order] = [deferred(), [] as string[]]
+  const send = (): void => port2.postMessage([['call', 1, undefined, 'work', 'none']])
+  new Channel<{ work(): void }, object>(port1).serve({
+    work() {
+      if (order.push('work') > 4) return done.resolve()
+      setImmediate(() => order.push('turn'))
+      send()
+    },
+  })
+  send()
+  await done.promise
+  t.same(order, ['work', 'turn', 'work', 'turn', 'work'])
 })
 
 t.test('a stream runs only so far ahead of its reader, keeps its order, and ends with the reader', async (t) => {
