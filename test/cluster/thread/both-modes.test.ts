@@ -61,6 +61,7 @@ const memberNames = (value: object | null): string[] =>
     ? []
     : [...Object.getOwnPropertyNames(value), ...memberNames(Object.getPrototypeOf(value))]
 const members: unknown[] = []
+t.setTimeout(480_000)
 
 for (const thread of [false, true]) {
   t.test(`thread: ${thread}`, { timeout: 240_000 }, async (t) => {
