@@ -32,6 +32,8 @@ export interface StatusRow {
   readonly voters: number
   readonly reachable: number
   readonly mayLose: number
+  readonly why?: string
+  readonly unknown?: boolean
 }
 
 export interface NodeRow {

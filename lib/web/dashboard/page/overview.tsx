@@ -40,10 +40,11 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
   )
 }
 
-function Figures({ leader, term, reachable, voters, mayLose }: StatusRow) {
+function Figures({ leader, term, reachable, voters, mayLose, why, unknown }: StatusRow) {
   const { nodes, tasks, isOld } = useSite()
   const wanted = tasks.filter(({ tone }) => tone !== 'off')
-  const quorum = reachable > voters / 2 ? `may lose ${mayLose}` : 'no quorum in reach'
+  const doubt = why ? `: ${why}` : unknown ? ' if they can dial each other' : ''
+  const quorum = reachable > voters / 2 ? `may lose ${mayLose}${doubt}` : 'no quorum in reach'
   // Without a leader, the manager that was asked still knows which of the others answer.
   const isStatusOld = isOld && leader !== undefined
   const ready = nodes.filter(({ state }) => state === 'ready')
@@ -53,6 +54,7 @@ function Figures({ leader, term, reachable, voters, mayLose }: StatusRow) {
       <Figure
         name="Managers"
         {...share(reachable, voters)}
+        {...(why && { tone: 'warn' })}
         {...(reachable <= voters / 2 && { tone: 'bad' })}
         note={quorum}
         isOld={isStatusOld}
