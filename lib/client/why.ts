@@ -22,7 +22,7 @@ export async function addressesOf(host: string): Promise<readonly string[]> {
   return found.map(({ address }) => address)
 }
 
-/** Adds the step `connection`, if a node listens. */
+/** Adds the caller's connection to the step `listening node`. A step of its own would move those that programs read by position. */
 export async function withConnection(
   answer: UrlWhy,
   addresses: readonly string[],
@@ -34,9 +34,10 @@ export async function withConnection(
   // Managers of earlier releases say this only in words.
   const wouldWake = route?.text.includes(' is published by ') && task?.text.includes(' is asleep')
   const found = wouldWake
-    ? unknown('not tried, because a connection would wake the service')
+    ? unknown('no connection was tried, because it would wake the service')
     : judge(await Promise.all(addresses.slice(0, addressesMax).map(attempt)), port, name?.state === 'ok' ? 'node' : 'other')
-  const steps = answer.steps.toSpliced(2, 0, { step: 'connection', ...found })
+  const worse = listener.state === 'ok' || found.state === 'broken' ? found : listener
+  const steps = answer.steps.with(1, { step: listener.step, ...worse, text: `${listener.text}; ${found.text}` })
   const broken = steps.find(({ state }) => state === 'broken')
   return { ...answer, steps, ...(broken && { broken }) }
 }

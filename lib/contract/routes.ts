@@ -16,16 +16,7 @@ export interface Hold {
 
 export interface PathStep {
   /** What was checked. */
-  readonly step:
-    | 'name'
-    | 'listening node'
-    | 'connection'
-    | 'route'
-    | 'certificate'
-    | 'option'
-    | 'healthy task'
-    | 'port'
-    | 'tunnel'
+  readonly step: 'name' | 'listening node' | 'route' | 'certificate' | 'option' | 'healthy task' | 'port' | 'tunnel' | 'answer'
   /** `broken`: requests end here. */
   readonly state: 'ok' | 'warning' | 'broken'
   /** Set if the step could not be checked. Its state is then never `ok`. */

@@ -11,13 +11,13 @@ async function verdictOf(outcomes: readonly Attempt['outcome'][], name: PathStep
   ]
   const attempt = async (address: string) => ({ address, outcome: address }) as Attempt
   const answer = await withConnection({ url: '', steps }, outcomes, 80, attempt)
-  return answer.broken?.step ?? (answer.steps[2]?.unknown ? 'unknown' : answer.steps[2]?.state)
+  return answer.broken?.step ?? (answer.steps[1]?.unknown ? 'unknown' : answer.steps[1]?.state)
 }
 
 t.test("the caller's connection is good, bad or unknown", async (t) => {
   t.equal(await verdictOf(['open']), 'ok')
-  t.equal(await verdictOf(['silent']), 'connection')
-  t.equal(await verdictOf(['refused', 'untried']), 'connection')
+  t.equal(await verdictOf(['silent']), 'listening node')
+  t.equal(await verdictOf(['refused', 'untried']), 'listening node')
   t.equal(await verdictOf(['open', 'silent']), 'warning')
   t.equal(await verdictOf(['open', 'untried']), 'unknown')
   t.equal(await verdictOf(['own']), 'unknown')

@@ -29,7 +29,8 @@ async function why(session: Session, url: string, { address }: { readonly addres
   const end = steps.at(-1)?.step === 'option' ? 'the route answers the request by itself' : 'the request reaches a task'
   const unchecked = steps.flatMap(({ step, unknown }) => (unknown ? step : [])).join(', ')
   const unbroken = unchecked === '' ? end : `no step is known to be broken; not checked: ${unchecked}`
-  const verdict = broken === undefined ? unbroken : `first broken step: ${broken.step}`
+  const errors = steps.at(-1)?.step === 'answer' ? ', but recent requests have failed' : ''
+  const verdict = broken === undefined ? unbroken + errors : `first broken step: ${broken.step}`
   session.output.value(answer, [...lines, verdict], broken?.step ?? 'ok')
   return broken === undefined ? exitCodes.done : exitCodes.failed
 }

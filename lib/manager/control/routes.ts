@@ -15,6 +15,11 @@ import type { ControlWorld } from './world.js'
 export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeVerbs> {
   const { store, proxies } = world
   const acmeFailure = (host: string): string | undefined => world.acmeKeeper()?.failureOf(host)
+  const errorsOf = (service: string): string | undefined => {
+    const { desk } = world.lookout()
+    const problem = desk.look().find(({ id }) => id === `route/${service}`)
+    return problem && `${problem.unknown ? 'last known: ' : ''}${problem.detail || problem.title}`
+  }
   const tasks = taskHandlers(() => store.view(), world)
   return {
     'routes.hold': async ({ ref, forMs }, context) => {
@@ -41,6 +46,7 @@ export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeV
           hasLeader: world.leaderNode() !== undefined,
           acmeFailure,
           explain,
+          errorsOf,
         },
         targetOf(url),
         addresses,

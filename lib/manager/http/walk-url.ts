@@ -31,6 +31,8 @@ export interface WalkWorld extends CertificateWorld, TunnelWorld {
   readonly hasLeader: boolean
   acmeFailure(host: string): string | undefined
   explain(task: Task): Promise<string>
+  /** What the list of problems says about the service's requests. */
+  errorsOf(service: string): string | undefined
 }
 
 interface Backend {
@@ -190,6 +192,7 @@ async function walkTasks(world: WalkWorld, { service, port }: Backend, entries: 
   const accepting = healthy.filter((_, at) => answers[at]?.problem === undefined)
   // After a wait for a silent node, a third round of questions would miss the call's deadline.
   const asked = answers.some(({ isUnknown }) => isUnknown) ? [] : entries
+  const errors = accepting.length === 0 ? undefined : world.errorsOf(service.id)
   const has = `service ${service.spec.name} has ${healthy.length}`
   return [
     unready === undefined
@@ -197,6 +200,7 @@ async function walkTasks(world: WalkWorld, { service, port }: Backend, entries: 
       : found('healthy task', 'warning', `${has}, and ${alsoUnready.length + 1} not ready: ${await explain(unready)}`),
     markUnknown(judgeProbes(answers), answers),
     ...(await tunnelSteps(world, asked, accepting, port)),
+    ...(errors === undefined ? [] : [found('answer', 'warning', `${errors}; see skein status`)]),
   ]
 }
 
