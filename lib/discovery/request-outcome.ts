@@ -4,6 +4,8 @@ export interface Outcome {
   readonly status: number
   /** The task has failed after the head of its response. */
   readonly isBrokenOff?: boolean
+  /** The request has opened a lasting stream, and was counted then. */
+  readonly isCounted?: boolean
   readonly grpcStatus?: number | undefined
   readonly durationMs?: number
 }

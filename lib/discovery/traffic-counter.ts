@@ -4,6 +4,7 @@ import { type Outcome, verdictOf } from './request-outcome.js'
 interface Counts {
   requests: number
   errors: number
+  served: number
   latencySumMs: number
   readonly buckets: Uint32Array
 }
@@ -14,10 +15,14 @@ export interface OpenTraffic {
   readonly kind: 'connections' | 'inFlight'
 }
 
+/** Clients that leave after `waitedMs` count as errors once more than `excused` have done so without a success in between. */
+const leavers = { waitedMs: 900, excused: 3, idsMax: 10_000 }
+
 /** Counts what one proxy passes on. An id is that of a service or of a task. */
 export class TrafficCounter {
   #counts = new Map<string, Counts>()
   #sinceMs: number
+  readonly #leavers = new Map<string, number>()
   /** The counts that the previous report took. */
   #before: { readonly counts: ReadonlyMap<string, Counts>; readonly sinceMs: number }
 
@@ -30,6 +35,12 @@ export class TrafficCounter {
     this.#of(id).requests += requests
   }
 
+  /** Counts successes whose end comes late, or is not seen here. */
+  served(id: string, requests = 1): void {
+    this.#of(id).served += requests
+    this.#leavers.delete(id)
+  }
+
   /** Counts a connection that no task has accepted. */
   failed(id: string): void {
     this.#of(id).errors++
@@ -40,6 +51,8 @@ export class TrafficCounter {
     const [counts, verdict] = [this.#of(id), verdictOf(outcome)]
     const { status, durationMs = 0 } = outcome
     if (verdict === 'failed') counts.errors++
+    if (verdict === 'served' && !outcome.isCounted) this.served(id)
+    if (verdict === 'abandoned' && durationMs >= leavers.waitedMs) this.#left(id)
     if (verdict === 'abandoned' || status === 101) return // the life of a WebSocket is no latency
     const bucket = bucketOf(durationMs)
     counts.buckets[bucket] = (counts.buckets[bucket] as number) + 1
@@ -53,9 +66,13 @@ export class TrafficCounter {
   report(nowMs: number, open: Iterable<OpenTraffic>): ReadonlyMap<string, Traffic> {
     const seconds = Math.max(1, nowMs - this.#before.sinceMs) / 1_000
     const report = new Map<string, Traffic>()
-    for (const [id, { requests, errors, latencySumMs, buckets }] of [...this.#before.counts, ...this.#counts]) {
+    for (const [id, { requests, errors, served, latencySumMs, buckets }] of [...this.#before.counts, ...this.#counts]) {
       const latencies = [...buckets].flatMap((count, bucket) => (count > 0 ? [bucket, count] : []))
-      const rates = { requestsPerSecond: requests / seconds, errorsPerSecond: errors / seconds }
+      const rates = {
+        requestsPerSecond: requests / seconds,
+        errorsPerSecond: errors / seconds,
+        servedPerSecond: served / seconds,
+      }
       report.set(id, addTraffic(report.get(id) ?? noTraffic, { ...noTraffic, ...rates, latencySumMs, latencies }))
     }
     const opened = new Map<string, Record<OpenTraffic['kind'], number>>()
@@ -71,10 +88,18 @@ export class TrafficCounter {
     return report
   }
 
+  /** A task that hangs causes no other error if its clients have short timeouts. */
+  #left(id: string): void {
+    const count = (this.#leavers.get(id) ?? 0) + 1
+    if (this.#leavers.size >= leavers.idsMax) this.#leavers.clear()
+    this.#leavers.set(id, count)
+    if (count > leavers.excused) this.failed(id)
+  }
+
   #of(id: string): Counts {
     let counts = this.#counts.get(id)
     if (counts === undefined) {
-      counts = { requests: 0, errors: 0, latencySumMs: 0, buckets: new Uint32Array(bucketsMax) }
+      counts = { requests: 0, errors: 0, served: 0, latencySumMs: 0, buckets: new Uint32Array(bucketsMax) }
       this.#counts.set(id, counts)
     }
     return counts

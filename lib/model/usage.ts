@@ -22,6 +22,8 @@ export interface Traffic {
   /** Counted on arrival, so also while they wait for a task. A TCP connection or a UDP session counts as one request. */
   readonly requestsPerSecond: number
   readonly errorsPerSecond: number
+  /** Good responses, opened streams and accepted connections. Proxies before 0.6.0 do not count them. */
+  readonly servedPerSecond?: number | undefined
   /** TCP connections that are open now. Those of HTTP routes count as `inFlight`. */
   readonly connections: number
   /** HTTP requests without a complete response, WebSockets included. */
@@ -115,6 +117,7 @@ export function addTraffic(a: Traffic, b: Traffic, weight = 1): Traffic {
   return {
     requestsPerSecond: a.requestsPerSecond + weight * b.requestsPerSecond,
     errorsPerSecond: a.errorsPerSecond + weight * b.errorsPerSecond,
+    ...known({ servedPerSecond: addKnown(a.servedPerSecond, b.servedPerSecond && weight * b.servedPerSecond) }),
     connections: a.connections + weight * b.connections,
     inFlight: a.inFlight + weight * b.inFlight,
     latencySumMs: a.latencySumMs + weight * b.latencySumMs,

@@ -77,6 +77,7 @@ function moveOf(a: UsageRow | undefined, b: UsageRow): number {
     of((row) => row.metric?.total),
     of((row) => row.traffic?.requestsPerSecond),
     of((row) => row.traffic?.errorsPerSecond),
+    of((row) => row.traffic?.servedPerSecond),
     of((row) => row.traffic?.connections, floors.open),
     of((row) => row.traffic?.inFlight, floors.open),
     of((row) => row.traffic && meanLatencyOf(row.traffic), floors.latencyMs),

@@ -56,6 +56,7 @@ const latencies = refine(array(natural, { lengthMax: 2 * bucketsMax }), (pairs, 
 const traffic = object({
   requestsPerSecond: amount,
   errorsPerSecond: amount,
+  servedPerSecond: optional(amount),
   connections: natural,
   inFlight: natural,
   latencySumMs: amount,

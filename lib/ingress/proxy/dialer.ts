@@ -92,6 +92,7 @@ export class Dialer {
       try {
         const stream = to.reuse?.(task.id) ?? (await this.#openCounted(task, to))
         if (!to.isRepeat || task.id !== to.prefer) this.traffic.arrived(task.id)
+        if (to.carries !== 'http') this.traffic.served(to.service)
         if (wakeMs !== undefined) sleepers.release(to.service)
         return { task: task.id, stream }
       } catch (error) {

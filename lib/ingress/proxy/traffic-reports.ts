@@ -19,7 +19,10 @@ export class TrafficReports {
 
   countRequests(byTask: ReadonlyMap<string, number>): void {
     for (const [task, requests] of byTask)
-      for (const id of [task, parseTaskId(task)?.service ?? task]) this.#context.dialer.traffic.arrived(id, requests)
+      for (const id of [task, parseTaskId(task)?.service ?? task]) {
+        this.#context.dialer.traffic.arrived(id, requests)
+        this.#context.dialer.traffic.served(id, requests)
+      }
   }
 
   /** Call once a second. */

@@ -24,7 +24,8 @@ const none: LastRequests = { failed: 0, served: 0, servedSince: 0, isMixed: fals
 
 /** Adds traffic that has lasted `seconds`. */
 export function withTraffic(before: LastRequests | undefined, traffic: Traffic, seconds: number, wallMs: number): LastRequests {
-  const [was, failed, served] = [before ?? none, traffic.errorsPerSecond * seconds, servedPerSecond(traffic) * seconds]
+  const [was, failed] = [before ?? none, traffic.errorsPerSecond * seconds]
+  const served = (traffic.servedPerSecond ?? estimateServed(traffic)) * seconds
   if (failed === 0) return served === 0 ? was : { ...was, servedSince: was.servedSince + served, atMs: wallMs }
   const weight = Math.round(was.servedSince) >= servedMin ? 0 : Math.min(1, weightMax / (was.failed + was.served))
   return {
@@ -36,8 +37,8 @@ export function withTraffic(before: LastRequests | undefined, traffic: Traffic, 
   }
 }
 
-/** Requests count on arrival, and errors at their end. So a request that hangs must not pass for a success meanwhile. */
-function servedPerSecond({ requestsPerSecond, errorsPerSecond, inFlight, latencies }: Traffic): number {
+/** For a proxy of an earlier release. Requests count on arrival, so a request that hangs must not pass for a success. */
+function estimateServed({ requestsPerSecond, errorsPerSecond, inFlight, latencies }: Traffic): number {
   const ended = latencies.reduce((sum, count, at) => sum + (at % 2) * count, 0)
   if (ended > 0 && errorsPerSecond === 0) return ended / reportSeconds
   if (inFlight === 0) return Math.max(0, requestsPerSecond - errorsPerSecond)

@@ -277,9 +277,10 @@ export class Exchange implements Receiver {
     this.#awaitResponse()
   }
 
-  /** A stream may outlast the canary, whose verdict would then rest on its few other requests. */
+  /** A stream may last for days. Neither a canary's verdict nor the end of a problem can wait for that. */
   #countEarly(status: number): void {
     this.#visit.isCounted = true
+    if (status < 500) this.#world.dialer.traffic.served(this.#forwarded.to.service)
     this.#world.dialer.canaries.answered(this.#connected?.task ?? '', { status })
   }
 

@@ -76,7 +76,7 @@ export class Visit implements Outcome {
   isDialled = false
   /** The last task that got the request has refused it unread. */
   isRefused = false
-  /** The request has opened a lasting stream, and was counted for a canary then. */
+  /** The request has opened a lasting stream, and was counted then. */
   isCounted = false
   isAnswered = false
   /** The task has failed after the head of its response. */
