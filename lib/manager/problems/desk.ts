@@ -12,10 +12,11 @@ import type { UsageWatch } from '../usage/usage-watch.js'
 import type { End } from './answer.js'
 import type { Facts } from './facts.js'
 import { type Audience, type Dated, findAll, listFor } from './list.js'
+import { ListenerWatch, type ListenerWorld } from './listener-watch.js'
 import { findUnchecked } from './of-nodes.js'
 import { OpenProblems } from './open-problems.js'
 
-export interface DeskWorld {
+export interface DeskWorld extends ListenerWorld {
   readonly clock: Clock
   readonly store: Pick<Store, 'view' | 'time'>
   readonly node: string
@@ -42,6 +43,7 @@ const rememberedMs = 60_000
 export class ProblemDesk {
   /** Why the last delivery to the webhook failed. */
   webhookFailure: string | undefined
+  readonly listeners: ListenerWatch
   readonly #world: DeskWorld
   readonly #certificates: () => Facts['certificates']
   readonly #look: (key: string) => readonly Dated[]
@@ -53,6 +55,7 @@ export class ProblemDesk {
 
   constructor(world: DeskWorld) {
     this.#world = world
+    this.listeners = new ListenerWatch(world)
     this.#certificates = rationed(world.clock, 100, () => world.routeCertificates())
     this.#look = rationed(world.clock, 20, () => this.#find())
     this.#leaderlessSinceMs = world.clock.wallMs()
@@ -149,6 +152,7 @@ export class ProblemDesk {
       waitsFor: (task) => (task.observed === 'pending' ? pendingWhy(task) : waitsFor(task)),
       requestsOf: (service) => usage.lately(service),
       lastRequestsOf: (service) => usage.lastRequests(service),
+      listeningOf: (service) => this.listeners.of(service),
       workersOf: (queue) => (this.#world.leading() ? this.#world.queueKeeper().workersOf(queue) : undefined),
       dialOf: (node) => this.#world.survey.book.dialOf(node),
       certificates: this.#certificates(),

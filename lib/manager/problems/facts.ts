@@ -8,6 +8,7 @@ import type { Node } from '../../model/node.js'
 import { isTerminal, type Task, taskId } from '../../model/task.js'
 import type { View } from '../../store/view.js'
 import type { LastRequests } from '../usage/last-requests.js'
+import type { Listening } from './listener-watch.js'
 
 export interface Facts {
   readonly view: View
@@ -31,6 +32,7 @@ export interface Facts {
   requestsOf(service: string): { readonly requests: number; readonly errors: number }
   /** How a service's last requests ended, however long ago. Undefined if this manager has seen none. */
   lastRequestsOf(service: string): LastRequests | undefined
+  listeningOf(service: string): Listening
   /** The connected workers of a queue, by its key. Only the leader knows. */
   workersOf(queue: string): number | undefined
   readonly certificates: readonly (RouteCertificate & { readonly pem?: string | undefined })[]
@@ -44,6 +46,7 @@ export type Topic =
   | 'dial'
   | 'ports'
   | 'reach'
+  | 'listener'
   | 'blobs'
   | 'disk'
   | 'volumeBytes'

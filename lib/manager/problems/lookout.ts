@@ -83,6 +83,8 @@ export class Lookout implements Lookouts {
         // The failure of an earlier term says nothing about the next leader's deliveries.
         if (this.desk.isLed && !leading()) this.desk.webhookFailure = undefined
         if (leading()) this.#checkHostAgain()
+        if (leading()) void this.desk.listeners.step(new Set(this.desk.seenIds()))
+        else this.desk.listeners.forget()
         const reporter = await this.#openReporter()
         if (reporter !== undefined) await reporter.step()
         else if (leading()) this.desk.look()

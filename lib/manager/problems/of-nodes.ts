@@ -160,6 +160,8 @@ export function endOfHost(facts: Facts, subject: string): Answer {
     if (check === 'clocks' && id === facts.self) return closed(`${name} leads now, so the other clocks are compared with its own`)
     const [load, measure] = [facts.load(id), (hostMeasures as Record<string, HostMeasure>)[check]]
     if (check === 'datagrams' && load && load.datagrams === undefined) return closed(`${name} no longer uses datagrams`)
+    // A router lets datagrams in for a while after the node has sent some, so the figure comes and goes.
+    if (check === 'datagrams' && facts.dialOf(id)?.fault !== undefined) return unknown(`${name} still cannot be dialled`)
     const isGood = check === 'datagrams' ? load?.datagrams : load && measure?.value(load, facts.wallMs) !== undefined
     return isGood ? recovered : unknown(`${name} has not reported a good figure`)
   })

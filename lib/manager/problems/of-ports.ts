@@ -1,4 +1,4 @@
-/** Finds the ports that nodes cannot open, and the services that no node lets visitors reach. Pure. */
+/** Finds the ports that nodes cannot open, and the services that visitors cannot connect to. Pure. */
 
 import type { Service as Shown } from '../../contract/service-state.js'
 import { type ClosedPort, closedPortsMax, everyPort, publishedName } from '../../model/closed-port.js'
@@ -6,6 +6,7 @@ import { namespaceOf, qualifiedName } from '../../model/namespace.js'
 import { presentService } from '../control/present.js'
 import { type Answer, askNode, askService, closed, headOf, isSwitchedOff, recovered, unknown } from './answer.js'
 import { type Facts, type Found, joined } from './facts.js'
+import { isWatched } from './listener-watch.js'
 
 /** A port is closed for a moment while it changes hands, or while the proxy restarts. */
 const graceMs = 5_000
@@ -93,6 +94,31 @@ export function ofReach(shown: Shown, closedPorts: ClosedEverywhere): Found | un
     graceMs,
     causes: [`ports/${port.node}/${port.name}`],
   }
+}
+
+export function ofListener({ listeningOf }: Facts, shown: Shown): Found | undefined {
+  const [{ id, name, running }, result] = [shown, listeningOf(shown.id)]
+  if (result.state !== 'refused' || result.atMs - result.sinceMs < graceMs || running === 0) return undefined
+  return {
+    id: `listener/${id}`,
+    kind: 'route',
+    severity: 'critical',
+    title: `${qualifiedName(shown, name)} runs, but accepts no connection`,
+    detail: result.why,
+    remedy: `read its output with skein service logs ${name}; skein service restart ${name} starts new tasks`,
+    scope: namespaceOf(shown),
+    service: id,
+    causes: [`tasks/${id}`, `route/${id}`],
+  }
+}
+
+export function endOfListener(facts: Facts, id: string, sinceMs: number): Answer {
+  return askService(facts, id, (_, service) => {
+    const { state, atMs } = facts.listeningOf(id)
+    if (state === 'accepted' && facts.wallMs - atMs <= facts.nowMs - sinceMs) return recovered
+    if (!isWatched(facts.view, service)) return closed('its ports are no longer tried')
+    return unknown('no task has accepted a connection since', `tasks/${id}`)
+  })
 }
 
 export function endOfReach(facts: Facts, id: string): Answer {

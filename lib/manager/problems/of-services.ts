@@ -8,7 +8,7 @@ import type { Service } from '../../model/service.js'
 import { presentService } from '../control/present.js'
 import { type Answer, askService, closed, recovered, unknown } from './answer.js'
 import { crashOf, type Facts, type Found, joined } from './facts.js'
-import { closedEverywhere, ofReach } from './of-ports.js'
+import { closedEverywhere, ofListener, ofReach } from './of-ports.js'
 import { endOfTasks, ofTasks, tasksProblemId } from './of-tasks.js'
 import { ofAutoscaler, ofErrors } from './of-traffic.js'
 import { slotsForEach } from './slot-troubles.js'
@@ -34,6 +34,7 @@ export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): 
       ofJob(facts, service, shown),
       ofNoNode(service, shown),
       ofReach(shown, closedPorts),
+      ofListener(facts, shown),
       ofErrors(facts, service, shown, nodes),
       ofAutoscaler(service),
     ]

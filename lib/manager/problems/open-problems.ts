@@ -11,7 +11,7 @@ import { endOfDial } from './of-dials.js'
 import { endOfFiller, endOfQuota } from './of-disks.js'
 import { endOfDuty } from './of-duties.js'
 import { endOfHost, endOfReleases } from './of-nodes.js'
-import { endOfPorts, endOfReach } from './of-ports.js'
+import { endOfListener, endOfPorts, endOfReach } from './of-ports.js'
 import { endOfQueue } from './of-queues.js'
 import { endOfJob, endOfRollout } from './of-services.js'
 import { endOfTasks } from './of-tasks.js'
@@ -29,6 +29,7 @@ const endings: Record<Topic, Ending> = {
   releases: endOfReleases,
   tasks: endOfTasks,
   reach: endOfReach,
+  listener: endOfListener,
   route: endOfErrors,
   rollout: endOfRollout,
   autoscale: endOfAutoscaler,

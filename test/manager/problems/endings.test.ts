@@ -5,6 +5,7 @@ import type { ReportedLoad } from '../../../lib/contract/nodes.js'
 import { TrafficCounter } from '../../../lib/discovery/index.js'
 import type { Facts } from '../../../lib/manager/problems/facts.js'
 import { findAll, listFor } from '../../../lib/manager/problems/list.js'
+import { ListenerWatch } from '../../../lib/manager/problems/listener-watch.js'
 import { findUnchecked } from '../../../lib/manager/problems/of-nodes.js'
 import { OpenProblems } from '../../../lib/manager/problems/open-problems.js'
 import { type LastRequests, withTraffic } from '../../../lib/manager/usage/last-requests.js'
@@ -44,7 +45,7 @@ function lastingList(world: World, more?: Partial<Facts>, seesCluster = true) {
 }
 
 t.test('what was removed has not recovered', async (t) => {
-  const topics = 'node tasks reach route rollout autoscale job copies volumeBytes of-a-later-release'
+  const topics = 'node tasks reach listener route rollout autoscale job copies volumeBytes of-a-later-release'
   const others =
     'host/x/disks ports/x/http duty/a/x queue/dead/a/x certificate/acme/x volume/x/move blobs/a/lost disk/x/y namespace/a/x'
   const world = web()
@@ -73,13 +74,17 @@ t.test('a full disk is unknown while its node is down, and a drain closes both',
 
 t.test('a quiet site is judged by its last requests', async (t) => {
   const world = web('v1', site)
-  // A word is what ends within one second: x fails, and o succeeds. h arrives and hangs.
+  // A word is what ends within one second: x fails, and o succeeds. h arrives and hangs, a is abandoned, and w opens a WebSocket.
   for (const [words, agoMs, answer] of [
     ['', 0, /^unknown: this manager has seen too few/],
     ['x x x', 30_000, /^bad/],
     ['ooooooooooooooo x x x', 30_000, /^bad/],
     ['x o x o x', 30_000, /^bad/],
     ['x x x h h h', 30_000, /^bad/],
+    ['x x x a a a', 30_000, /^bad/],
+    ['o a a a a a a', 30_000, /^bad/],
+    ['aaa o aaa o aaa o', 30_000, /^recovered/],
+    ['x x x w w w', 30_000, /^recovered/],
     ['x x x', 3_600_000, /^unknown: no request has come for 60 min/],
     ['x x x', dayMs, /^closed: too few requests/],
     ['x x x o', 30_000, /^unknown: too few/],
@@ -93,9 +98,11 @@ t.test('a quiet site is judged by its last requests', async (t) => {
     for (const word of words.split(' ')) {
       counter.report(++seconds * 1_000, [])
       if (word !== '') counter.arrived('s', word.length)
-      for (const letter of word.replace('h', '')) counter.ended('s', { status: letter === 'x' ? 500 : 200 })
+      for (const letter of word.replace(/[hw]/, ''))
+        counter.ended('s', { status: { x: 500, a: 499 }[letter] ?? 200, durationMs: 1_000 })
+      if (word === 'w') counter.served('s')
       for (let tick = 0; tick < 2; tick++) {
-        const traffic = counter.report(++seconds * 1_000, word === 'h' ? [{ service: 's', kind: 'inFlight' }] : []).get('s')
+        const traffic = counter.report(++seconds * 1_000, /[hw]/.test(word) ? [{ service: 's', kind: 'inFlight' }] : []).get('s')
         if (traffic) last = withTraffic(last, traffic, 1, world.nowMs - agoMs)
       }
     }
@@ -112,6 +119,63 @@ t.test('the first success after a silent night does not close the problem before
     last = withTraffic(last, served, 1, world.nowMs)
     t.match(look({ lastRequestsOf: () => last }), answer)
   }
+})
+
+/** The leader's probes of `web`. Each node gives `state.answer`. */
+function probed(shape: object) {
+  const world = web('v1', shape).run(10_000)
+  const state = { answer: {}, probes: 0, last: undefined as LastRequests | undefined }
+  const watch = new ListenerWatch({
+    clock: { wallMs: () => world.nowMs },
+    store: { view: () => world.tables },
+    usage: { lastRequests: () => state.last },
+    proxies: {
+      async ask(node) {
+        state.probes++
+        return { node, ...state.answer }
+      },
+    },
+  })
+  const look = follow(world, `listener/${world.id}`)
+  async function after(seconds: number, answer: object): Promise<string> {
+    state.answer = answer
+    for (let second = 0; second < seconds; second++) {
+      world.run(1_000)
+      await watch.step(new Set())
+    }
+    return look({ listeningOf: (id) => watch.of(id) })
+  }
+  return { world, state, after }
+}
+const refusal = { problem: 'nobody listens' }
+
+t.test('a site that stops listening is listed without a visitor, until a task accepts', async (t) => {
+  const { after, state } = probed(site)
+  t.equal(await after(30, {}), 'recovered')
+  t.equal(state.probes, 2)
+  t.equal(await after(3, refusal), 'recovered', 'a short gap is no problem')
+  t.equal(await after(5, refusal), 'bad')
+  t.match(await after(5, { ...refusal, isUnknown: true }), /^unknown/)
+  t.equal(await after(5, {}), 'recovered')
+  t.match(await probed({ ...site, autoscale: { min: 0, max: 1, requestsPerSecond: 1 } }).after(10, refusal), /^closed/)
+})
+
+t.test('a port without a route is tried only from a failed connection to the first success', async (t) => {
+  const { after, state, world } = probed({ ports: [{ published: 3306 }] })
+  await after(30, {})
+  t.equal(state.probes, 0)
+  state.last = withTraffic(undefined, { ...noTraffic, errorsPerSecond: 1 }, 1, world.nowMs)
+  t.equal(await after(10, refusal), 'bad')
+  state.probes = 0
+  t.same([await after(60, {}), state.probes], ['recovered', 1])
+})
+
+t.test('datagrams that pass for a moment behind NAT end no problem', async (t) => {
+  const world = web()
+  const { id: to, address } = world.named('n2')
+  const [look, passing] = [follow(world, `host/${to}/datagrams`), loaded({ datagrams: true })]
+  t.match(look({ ...passing, dialOf: () => ({ from: '', to, address, fault: 'no answer' }) }), /^unknown/)
+  t.equal(look({ ...passing, dialOf: () => ({ from: '', to, address }) }), 'recovered')
 })
 
 t.test('a task that has crashed again and again must last a minute', async (t) => {

@@ -14,6 +14,7 @@ export function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = 
     waitsFor: ({ observed }) => (observed === 'pending' ? 'no suitable node' : undefined),
     requestsOf: () => ({ requests: 0, errors: 0 }),
     lastRequestsOf: () => undefined,
+    listeningOf: () => ({ state: 'unknown', atMs: 0 }),
     workersOf: () => undefined,
     certificates: [],
     dialOf: () => undefined,
