@@ -9,7 +9,7 @@ export interface Conduct {
   term: number
   /** The highest term in which it has led, or answered a request of that term. It must survive a crash. */
   promisedTerm: number
-  /** The candidate that it has voted for, by term. A vote for itself binds only once it leads. */
+  /** The candidate that it has voted for, by term. A vote for itself is entered once it leads; until then a crash may undo it. */
   readonly votes: Map<number, { readonly candidate: number; readonly restarts: number }>
   /** Where its log ended at each candidacy, by term. */
   readonly candidacies: Map<number, Tip>
@@ -119,6 +119,7 @@ export class Judge {
     server.term = Math.max(server.term, term)
     if (term !== rpc.term) return
     server.promisedTerm = Math.max(server.promisedTerm, term)
+    if (rpc.kind === 'appendEntries' && server.since === 'restart') this.#checkRefusal(server, rpc, arrival.tip)
     const vote = server.votes.get(term)
     // Once the term has a leader, the voter's log may have grown. A server that has just started may wait for a leader (§6).
     if (rpc.kind === 'requestVote' && vote?.candidate === from && vote.restarts === server.restarts && server.leaderTerm < term) {
@@ -189,8 +190,17 @@ export class Judge {
     }
   }
 
+  /** With a pre-vote, a server that has lost entries never campaigns. Only its refusal of the next entries shows the loss. */
+  #checkRefusal({ id }: Conduct, { index }: Rpc, promised: Tip): void {
+    // A follower may refuse a request that begins among committed entries.
+    if (index === 0 || index !== promised.index || index < this.committed) return
+    const words = `S${id} has vouched for a log that ${showTip(promised)}, but refuses appendEntries that begins there`
+    this.#findings.brokeRule('acknowledged-entries', `${words}. ${lossAdvice.restart}`)
+  }
+
   #votes(server: Conduct, candidate: number, { term, index, logTerm }: Rpc, own: Tip): void {
-    const earlier = server.votes.get(term)
+    const ownVote = server.candidateTerm === term ? { candidate: server.id, restarts: server.restarts } : undefined
+    const earlier = server.votes.get(term) ?? ownVote
     if (earlier !== undefined && earlier.candidate !== candidate) {
       const advice =
         earlier.restarts < server.restarts

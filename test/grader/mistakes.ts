@@ -41,6 +41,20 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
   'a timer reset by a deposed leader': mistake('election', 'election-timeout', resetIn('appendEntries(args, reply)')),
   'two votes in a term': mistake('election', 'one-vote', ['&& isFree', '']),
   'a vote cleared by a heartbeat': mistake('election', 'one-vote', ['return false\n', 'return false\nthis.votedFor = null\n']),
+  'a vote cleared by a candidate that loses': mistake('election', 'one-vote', [
+    'return false\n',
+    "return false\nif (this.role === 'candidate') this.votedFor = null\n",
+  ]),
+  'a vote cleared by a leader that gets no replies': mistake(
+    'election',
+    'one-vote',
+    atStartOf('stillLeads(term, results)', 'this.resetElectionTimer()'),
+    atStartOf('becomeLeader()', 'this.resetElectionTimer()'),
+    [
+      "if (this.role !== 'leader') this.",
+      "if (this.role === 'leader') Object.assign(this, { role: 'follower', votedFor: null })\nelse this.",
+    ],
+  ),
   'believing a stale vote': mistake('election', 'majority-vote', [' || this.currentTerm !== args.term', '']),
   'counting a vote twice': mistake('election', 'majority-vote', ['votes.add(peer)', 'votes.add(votes.size + 10)']),
   'timeouts that are not random': mistake('election', 'liveness', ['Math.random()', '0']),
@@ -80,7 +94,7 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
   ]),
   'no timer reset by a heartbeat': mistake('election', 'timer-reset', followsWithout(onEntries, 'resetElectionTimer')),
   'an election in the same term': mistake('election', 'current-term', ['this.currentTerm++', 'this.currentTerm ||= 1']),
-  'no vote for itself': mistake('election', 'majority-vote', ['this.votedFor = this.host.id', 'this.votedFor = null']),
+  'no vote for itself': mistake('election', 'one-vote', ['this.votedFor = this.host.id', 'this.votedFor = null']),
   'asking only some servers': mistake('election', 'liveness', [
     "this.host.call(peer, 'requestVote'",
     "if (this.host.peers.indexOf(peer) < this.host.peers.length / 2) this.host.call(peer, 'requestVote'",

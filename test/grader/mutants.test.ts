@@ -8,13 +8,11 @@ t.setTimeout(900_000)
 /** In these styles, no scenario brings these mistakes out. */
 const hidden: readonly (readonly [style: RegExp, mistake: RegExp])[] = [
   // The leader has stored its no-op, so the up-to-date check refuses every rival of that term.
-  [/no-op/, /own vote that is not stored/],
+  [/no-op/, /own vote that is not stored|vote cleared by a leader/],
   // A follower never has more than one entry that the leader does not know of.
   [/one entry/, /discards the entries after it|installed without the log|begin before the snapshot/],
   // Every request reaches the end of the leader's log.
   [/whole logs|batches of 100/, /committing up to the end/],
-  // A server whose log ends in an old term passes no pre-vote, and so never shows its log.
-  [/preVoting/, /diverged log kept/],
 ]
 
 t.test('correct Rafts of every style pass all seeds', async (t) => {

@@ -64,6 +64,24 @@ t.test('a follower that applies entries from a timer is caught with an old snaps
   t.match((await gradeHere(source, 'snapshots', 1)).failure, { message: /has already applied/ })
 })
 
+t.test('a timer that applies, a pipeline and a pre-vote hide no mistake with snapshots', async (t) => {
+  const applyingLater = edited(plain, ['this.commit(n)', 'setTimeout(() => this.commit(n), 10)'])
+  const pipelining = edited(
+    preVoting,
+    ["this.host.call(peer, 'appendEntries'", "this.nextIndex[peer] += entries.length; this.host.call(peer, 'appendEntries'"],
+    ['this.nextIndex[peer] === prevLogIndex + 1 && ', ''],
+    ['this.nextIndex[peer]--', 'this.nextIndex[peer] = this.matchIndex[peer] + 1'],
+  )
+  for (const [source, name, seed] of [
+    [applyingLater, 'a snapshot that discards the entries after it', 3],
+    [pipelining, 'an installed snapshot that is not stored', 108],
+    [preVoting, 'a diverged log kept after a snapshot', 13],
+  ] as const) {
+    t.equal((await gradeHere(source, 'snapshots', 1, seed)).failure, null)
+    t.ok((await gradeHere(edited(source, ...mistakes[name]!.edits), 'snapshots', 1, seed)).failure, name)
+  }
+})
+
 t.test('a stage needs nothing of the later ones', async (t) => {
   const forgetful = edited(plain, ['this.host.store(', 'void ('], ['installSnapshot(args', 'unused(args'])
   t.equal((await gradeHere(forgetful, 'replication', 14)).failure, null)

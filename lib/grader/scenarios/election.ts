@@ -1,5 +1,5 @@
 import { addressedTo, type Scenario } from '../director.js'
-import { momentMs } from '../reactions.js'
+import { loyalTimeouts, momentMs } from '../reactions.js'
 import { campaignPast, keepDelivering, learnFromReply, momentsPerTimeout } from './reactions.js'
 
 export const healthyStart: Scenario = { name: 'the servers start on a healthy network', play: () => undefined }
@@ -109,6 +109,21 @@ export const electionScenarios: readonly Scenario[] = [
       const [first] = [d.campaign(a), d.campaign(b)]
       for (const request of addressedTo(first, voters)) d.exchange(request)
       keepDelivering(d, addressedTo(d.wake(a), d.round % 4 < 2 ? [b] : voters)[0])
+      for (const request of addressedTo(first, [b])) d.deliver(request)
+    },
+  },
+  {
+    name: 'a new leader gets no replies, and a rival of the same term asks for its vote',
+    play(d) {
+      const { a, b, voters } = d.cast
+      const [first, second] = [d.campaign(a), d.campaign(b)]
+      for (const request of addressedTo(first, voters)) d.exchange(request)
+      // The leader may step down at any of these moments (thesis §6.2), and soon campaigns again.
+      for (let done = 0; done < 4 * loyalTimeouts; done++) {
+        d.wait(a, Math.ceil(d.world.options.timeoutMs / 4))
+        for (const request of second) d.exchange(request)
+      }
+      d.sound(b)
     },
   },
   {

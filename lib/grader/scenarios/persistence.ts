@@ -38,6 +38,11 @@ export const persistenceScenarios: readonly Scenario[] = [
         d.install(voters[0])
         d.submit(voters[0])
         d.elect(a, [b, ...d.all.slice(3)])
+        if (d.round >= 8) {
+          // The new entry may be a no-op, whose loss a later entry would mend.
+          for (const request of d.requests(a, voters)) d.exchange(request, 'reply')
+          d.heartbeat(a, voters)
+        }
       } else d.install(a)
       d.submit(a)
       for (const voter of voters) replicateWithCrashes(d, a, voter)

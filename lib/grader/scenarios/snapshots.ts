@@ -2,7 +2,7 @@ import type { Message } from '../actions.js'
 import { addressedTo, type Director, type Scenario } from '../director.js'
 import { replyWaitMs } from '../reactions.js'
 import { applySome } from './mixed.js'
-import { keepDelivering, learnFromReply } from './reactions.js'
+import { campaignPast, keepDelivering, learnFromReply } from './reactions.js'
 
 export const snapshotScenarios: readonly Scenario[] = [
   {
@@ -47,10 +47,13 @@ export const snapshotScenarios: readonly Scenario[] = [
       const { a, b, voters } = d.cast
       d.install(a)
       d.submit(a, d.some(1, 3))
+      d.wake(a)
       const early = d.requests(a, voters)
       d.submit(a, d.some(1, 3))
+      d.wake(a)
       for (const request of d.requests(a, [b])) d.deliver(request)
       for (const request of early) d.exchange(request)
+      d.sound(a)
       d.snapshot(a)
       d.loseAll()
       for (const request of d.wake(a).filter(isSnapshotRequest)) d.deliver(request)
@@ -64,6 +67,7 @@ export const snapshotScenarios: readonly Scenario[] = [
       const { a, b } = d.cast
       leaveBehind(d, d.some(1, 3))
       for (const request of d.wake(a).filter(isSnapshotRequest)) d.exchange(request, d.round % 4 < 2 ? 'reply' : 'store')
+      if (d.round >= 8) d.heartbeat(a, [b])
       d.elect(b, d.allBut(a))
     },
   },
@@ -183,11 +187,31 @@ export const snapshotScenarios: readonly Scenario[] = [
         .filter(isSnapshotRequest)
         .flatMap((request) => d.deliver(request))
       d.commit(a, voters, d.some(0, 2))
+      d.sound(a)
       d.snapshot(a)
       d.submit(a)
       for (const reply of late) d.deliver(reply)
       d.sound(a)
       d.settle([a, b, ...voters.slice(1)])
+    },
+  },
+  {
+    name: 'a snapshot replaces a diverged log, and a candidate with that log asks for a vote',
+    size: 5,
+    play(d) {
+      d.install(1)
+      d.commit(1, [2], d.some(4, 6))
+      d.elect(3, [4, 5])
+      // A pre-vote would stop the candidate after the commit.
+      d.forgetLeader([1, 4, 5])
+      const early = campaignPast(d, 2, 3)
+      d.commit(3, [4, 5])
+      d.sound(3)
+      d.snapshot(3)
+      d.loseAll()
+      d.heartbeat(3, [1])
+      d.forgetLeader([1])
+      for (const request of early) d.exchange(request)
     },
   },
 ]
@@ -198,10 +222,13 @@ function isSnapshotRequest({ rpc, replyTo }: Message): boolean {
 
 /** The leader commits without `b`, and takes a snapshot. */
 function leaveBehind(d: Director, commands: number): void {
-  const { a, voters } = d.cast
+  const { a, b, voters } = d.cast
   d.install(a)
   d.commit(a, voters, commands)
-  if (d.world.commits.latest.number < d.world.commands) d.wake(a)
+  const heartbeats = addressedTo(d.wake(a), [b])
   d.snapshot(a)
+  // A leader that raises nextIndex as it sends (thesis §10.2.2) needs a refusal to learn that `b` is behind.
+  for (const request of heartbeats)
+    if (request.rpc.kind === 'appendEntries' && request.rpc.index > d.world.judge.of(b).promisedIndex) d.exchange(request)
   d.loseAll()
 }
