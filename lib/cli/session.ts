@@ -135,7 +135,7 @@ export class Session implements AsyncDisposable {
       if (hint !== undefined && isUnanswered && this.output.options.format === 'table') this.output.say(hint)
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
       // A killed peer leaves its control file behind.
-      const words = `${error.message}; the peer of ${dir} does not run any more, it seems: start it again with \`skein up --dir ${dir}\``
+      const words = `${error.message}; the peer of ${dir} does not run any more, it seems: start it again with \`skein up --dir ${dir}\` (if it runs with --listen none, its managers do not answer)`
       throw new SkeinError(error.code, words, error.detail, { cause: error })
     } finally {
       this.signal.removeEventListener('abort', giveUp)

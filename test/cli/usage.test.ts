@@ -167,6 +167,15 @@ t.test('a peer that was killed is named, with how to start it again', async (t) 
   t.notMatch(given.err(), /start it again/)
 })
 
+t.test('logs lead to the files of a node whose peer cannot be asked', async (t) => {
+  const cwd = t.testdir({ w: { tasks: { logs: {} } } })
+  for (const line of ['service logs web', 'task logs web.1']) {
+    const world = fakeWorld({ cwd, env: {} })
+    t.equal(await run(world, `${line} --dir w`), 2)
+    t.match(world.err(), `text files in ${join(cwd, 'w', 'tasks', 'logs')}`)
+  }
+})
+
 t.test('a command may be given more time than one call may', async (t) => {
   await using session = new Session(fakeWorld(), { timeout: 7_200_000 })
   t.equal(session.call.deadlineMs, 3_600_000)

@@ -68,4 +68,13 @@ t.test('an answer says what it leaves out, and a worker gives its own lines with
   stop.abort()
   await following
   t.same(followed, ['one', 'two', 'three', 'four', 'five'])
+
+  const held: string[] = []
+  for await (const { notice, text } of worker.services.logs('web', { follow: true, tail: 1 })) {
+    if (notice !== undefined) writers.get('web')?.('six')
+    else if (!text.startsWith('[skein]')) held.push(text)
+    if (text === 'five') await manager.stop()
+    if (text === 'six') break
+  }
+  t.same(held, ['five', 'six'], 'an open stream goes on after a notice when the last manager stops')
 })

@@ -1,12 +1,15 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { type Command, Option } from 'commander'
 import { abortable } from '../../base/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
+import type { Cluster } from '../../contract/cluster.js'
 import type { LogLine } from '../../contract/logs.js'
 import type { Services } from '../../contract/services.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count, instant } from '../flags.js'
 import { LogPrinter } from '../log-printer.js'
-import type { Session } from '../session.js'
+import { dataDir, type Session } from '../session.js'
 
 type LogOptions = NonNullable<Parameters<Services['logs']>[1]>
 
@@ -38,6 +41,16 @@ export function addLogOptions(command: Command): Command {
     .option('--coverage', 'say all that the answer leaves out, also in JSON or with --tail in a pipe')
     .addOption(new Option('--stream <name>', 'only lines of this stream').choices(['stdout', 'stderr']))
     .option('-t, --timestamps', 'begin each line with its time')
+}
+
+/** Connects. A peer that is stopped, still starts or does not listen gives no lines, so the error then leads to its files. */
+export async function clusterForLogs(session: Session): Promise<Cluster> {
+  return await session.cluster().catch((error: unknown) => {
+    const kept = join(dataDir(session.world, session.options), 'tasks', 'logs')
+    if (!(error instanceof SkeinError) || session.signal.aborted || !existsSync(kept)) throw error
+    const words = `${error.message}; this node's own lines are text files in ${kept}, which \`grep -r\` can search`
+    throw new SkeinError(error.code, words, error.detail, { cause: error })
+  })
 }
 
 /** The flags as the API wants them. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

@@ -21,7 +21,7 @@ import type { FlagWorld } from '../service-spec/setting.js'
 import type { Session } from '../session.js'
 import { addHoldCommands } from './http.js'
 import { scheduleLines } from './job.js'
-import { addLogOptions, type LogFlags, logOptions, printLogs } from './logs.js'
+import { addLogOptions, clusterForLogs, type LogFlags, logOptions, printLogs } from './logs.js'
 import { removeEach } from './remove-each.js'
 import { rollBack } from './rollout.js'
 import { addAutoscaleCommand } from './service-autoscale.js'
@@ -229,7 +229,7 @@ async function remove(session: Session, refs: readonly string[], { detach = fals
 
 async function logs(session: Session, ref: string, flags: LogFlags & { readonly access?: true }): Promise<ExitCode> {
   const options = { ...logOptions(session, flags), ...(flags.access && { access: true }) }
-  const { services } = await session.cluster()
+  const { services } = await clusterForLogs(session)
   let name: string | undefined
   const nameOf = async (task: string): Promise<string> => {
     const parts = parseTaskId(task)

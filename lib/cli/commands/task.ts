@@ -5,7 +5,7 @@ import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { age, type Column, printable } from '../print.js'
 import type { Session } from '../session.js'
-import { addLogOptions, type LogFlags, logOptions, printLogs } from './logs.js'
+import { addLogOptions, clusterForLogs, type LogFlags, logOptions, printLogs } from './logs.js'
 import { addTaskAccessCommands } from './task-access.js'
 
 export function addTaskCommands(program: Command, act: Act): void {
@@ -124,6 +124,6 @@ async function inspect(session: Session, ref: string): Promise<ExitCode> {
 
 async function logs(session: Session, ref: string, flags: LogFlags): Promise<ExitCode> {
   const options = logOptions(session, flags)
-  const { tasks } = await session.cluster()
+  const { tasks } = await clusterForLogs(session)
   return printLogs(session, flags, tasks.logs(ref, options), (id) => id)
 }

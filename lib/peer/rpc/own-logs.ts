@@ -54,13 +54,12 @@ export function withOwnLogs(world: OwnLogsWorld): ControlCaller {
 }
 
 async function* logs(world: OwnLogsWorld, request: LogRequest, signal?: AbortSignal, head?: StreamHead): AsyncGenerator<LogLine> {
-  const relayed = (asked: LogRequest) => world.relay.stream('logs', asked, signal, head)
   const scope = request.access || request.untilJobEnds ? undefined : scopeOf(world, request, head?.namespace)
+  const reading = scope && { ...world, scope, signal: AbortSignal.any([world.stopping, ...(signal ? [signal] : [])]) }
+  if (reading !== undefined && request.follow) return yield* following(reading, request, head)
   let hasBegun = false
   try {
-    // The relay would let a followed stream wait for a manager.
-    if (scope !== undefined && request.follow) await world.choice.link(dialMs, signal)
-    for await (const line of relayed(request)) {
+    for await (const line of world.relay.stream('logs', request, signal, head)) {
       hasBegun = true
       yield line
     }
@@ -69,34 +68,63 @@ async function* logs(world: OwnLogsWorld, request: LogRequest, signal?: AbortSig
     if (signal?.aborted) return
     if (hasBegun || !(error instanceof SkeinError) || !isDisconnect(error) || world.stopping.aborted) throw error
     const words = `${error.message}; without a manager, a node gives only the output of its own tasks, so ask on the task's node`
-    if (scope === undefined) throw new SkeinError(error.code, words, error.detail, { cause: error })
+    if (reading === undefined) throw new SkeinError(error.code, words, error.detail, { cause: error })
   }
-  refuseConflicts(request)
-  const reading = { ...world, scope, signal: AbortSignal.any([world.stopping, ...(signal ? [signal] : [])]) }
-  yield* withoutManager(reading, request, relayed)
+  yield* withoutManager(reading, request, new LogPosition(request))
 }
 
-/** A followed log polls this node until a manager answers, and then goes on with the lines of all nodes. */
-async function* withoutManager(reading: Reading, request: LogRequest, relayed: (request: LogRequest) => AsyncIterable<LogLine>) {
-  const { clock, choice, signal } = reading
+/** The relay would wait for a manager in silence, so this node's own lines take its place whenever no manager answers. */
+async function* following(reading: Reading, request: LogRequest, head: StreamHead | undefined): AsyncGenerator<LogLine> {
+  const { clock, relay, signal } = reading
+  const position = new LogPosition(request)
+  while (!signal.aborted) {
+    const resumed = position.request()
+    const asked = (await isAlone(reading)) ? yield* withoutManager(reading, resumed, position) : resumed
+    const lost = new AbortController()
+    const cancel = clock.every(dialMs, () => void isAlone(reading).then((isLost) => isLost && lost.abort()))
+    try {
+      for await (const line of relay.stream('logs', asked, AbortSignal.any([signal, lost.signal]), head))
+        if (line.notice || position.isNew(line)) yield line
+    } finally {
+      cancel()
+    }
+    if (!lost.signal.aborted) return
+  }
+}
+
+/** Never rejects. The relay reports a manager's refusal. */
+function isAlone({ choice, signal }: Reading): Promise<boolean> {
+  return choice.link(dialMs, signal).then(
+    () => false,
+    (error: unknown) => isDisconnect(error) && !signal.aborted,
+  )
+}
+
+/** A followed log polls this node until a manager answers. Returns the request for what the other nodes wrote meanwhile. */
+async function* withoutManager(
+  reading: Reading,
+  request: LogRequest,
+  position: LogPosition<LogRequest>,
+): AsyncGenerator<LogLine, LogRequest> {
+  refuseConflicts(request)
+  const { clock, signal } = reading
   const { tail, ...untailed } = request
-  const position = new LogPosition({})
   const first = await read(reading, request)
   yield* first.lines.filter((line) => position.isNew(line))
   yield* first.notices
   yield noticeLine('unanswered', '', `no manager answers, so these are only the lines that ${reading.self().name} holds`)
-  if (!request.follow) return
+  if (!request.follow) return request
   const sinceMs = Math.max(request.sinceMs ?? 0, first.beganMs)
-  for (let lastMs = first.beganMs; !(await choice.link(dialMs, signal).catch(() => undefined)); ) {
+  for (let lastMs = first.beganMs; await isAlone(reading); ) {
     await pause(clock, retryMs, signal)
-    if (signal.aborted) return
+    if (signal.aborted) break
     const next = await read(reading, { ...untailed, sinceMs: Math.max(sinceMs, lastMs - overlapMs) })
     lastMs = next.beganMs
     position.request()
     yield* [...next.lines.filter((line) => position.isNew(line)), ...next.notices]
   }
   position.request()
-  for await (const line of relayed(tail === undefined ? request : { ...untailed, sinceMs })) if (position.isNew(line)) yield line
+  return tail === undefined ? request : { ...untailed, sinceMs }
 }
 
 async function read({ clock, agent, self, scope, signal }: Reading, request: LogRequest) {
