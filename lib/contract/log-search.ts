@@ -47,8 +47,13 @@ export function textTest({ grep = '', ignoreCase }: LogFilter, of: 'line' | 'lin
   }
 }
 
-/** What a matcher holds of one stream. `trace` has the lines of the present trace, until one of them matches. */
-const newStream = () => ({ pieces: [] as UnitLogLine[], finder: new TraceFinder(), trace: [] as UnitLogLine[] | 'matched' })
+/** What a matcher holds of one stream. `unsent` has the lines that a later line of their trace may still bring along. */
+const newStream = () => ({
+  pieces: [] as UnitLogLine[],
+  finder: new TraceFinder(),
+  unsent: [] as UnitLogLine[][],
+  linesSinceMatch: Infinity,
+})
 
 /** Filters the lines of one task. The pieces of a long line match together, and with `traces` so do the lines of a trace. */
 export class LineMatcher {
@@ -84,13 +89,18 @@ export class LineMatcher {
     const pieces = held.pieces.splice(0)
     if (pieces[0] === undefined) return []
     const text = pieces.map(({ text }) => text).join('')
-    if (!this.#filter.traces || !held.finder.continues(plainText(text), pieces[0].at.getTime())) held.trace = []
-    const { trace } = held
-    if (trace === 'matched') return pieces
-    trace.push(...pieces)
     const isMatch = this.#test(text) || (pieces.some(({ bytes }) => bytes) && this.#test(pieces.map(asLatin1).join('')))
-    if (isMatch) held.trace = 'matched'
-    return isMatch ? trace : []
+    if (!this.#filter.traces) return isMatch ? pieces : []
+    const { finder, unsent } = held
+    const reach = finder.reach(plainText(text), pieces[0].at.getTime())
+    unsent.push(pieces)
+    if (isMatch || ++held.linesSinceMatch <= reach) {
+      held.linesSinceMatch = 0
+      held.unsent = []
+      return unsent.slice(-reach - 1).flat()
+    }
+    unsent.splice(0, unsent.length - finder.reachMax)
+    return []
   }
 }
 

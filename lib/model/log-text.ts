@@ -85,7 +85,8 @@ export function mayShow(word: string): (json: string) => boolean {
 }
 
 /** A program writes a trace at once. These bounds keep indented output from becoming one endless trace. */
-const traceMax = { pauseMs: 1_000, lines: 500, chars: 1024 * 1024 }
+const traceMax = { pauseMs: 1_000, lines: 500, chars: 1024 * 1024, messageLines: 30 }
+const errorName = /(?:Error|Exception)(?: \[\w+\])?:/
 const frame = /^(?:\t| {2}| ---|Caused by:|Stack trace:|stack backtrace:|#\d+ (?:\/|\{main|\[internal)|[}\]]$)/
 const ofPython = /^(?:Traceback \(most recent call last\)|During handling of the above|The above exception was)/
 const ofGo = /^(?:$|goroutine \d+ |created by |\[signal |\S+\(.*\)$)/
@@ -96,21 +97,36 @@ export class TraceFinder {
   #lines = 0
   #chars = 0
   #state: 'python' | 'raised' | 'go' | undefined
+  /** An error whose frames have not begun: the lines of its trace so far, and how many more its message may have. */
+  #error: { lines: number; left: number } | undefined
 
-  /** Whether the line belongs to the line before it. Call it for every line, with its plain text. */
-  continues(text: string, atMs: number): boolean {
-    const hasRoom = atMs - this.#lastMs <= traceMax.pauseMs && this.#lines < traceMax.lines && this.#chars < traceMax.chars
+  /** The most that the next call of `reach` can return. */
+  get reachMax(): number {
+    return this.#error?.lines ?? this.#lines
+  }
+
+  /**
+   * How many lines before this one belong to its trace. Call it for every line, with its plain text.
+   * A message of several lines looks like other output, so it joins its error only when the first frame follows.
+   */
+  reach(text: string, atMs: number): number {
+    const hasRoom = atMs - this.#lastMs <= traceMax.pauseMs && this.reachMax < traceMax.lines && this.#chars < traceMax.chars
     const start = text.slice(0, 500)
     const isPart = hasRoom && this.#isPart(start)
+    const isCall = isPart && /^\s+at /.test(start)
     if (ofPython.test(start)) this.#state = 'python'
     else if (/^(?:panic: |fatal error: |goroutine \d+ )/.test(start)) this.#state = 'go'
     else if (!isPart) this.#state = undefined
     // Python names the exception after its frames, without an indent.
     else if (this.#state === 'python' && /^\S/.test(start)) this.#state = 'raised'
     this.#lastMs = atMs
-    this.#lines = isPart ? this.#lines + 1 : 1
-    this.#chars = (isPart ? this.#chars : 0) + text.length
-    return isPart
+    this.#lines = 1 + (isCall ? this.reachMax : isPart ? this.#lines : 0)
+    const error = hasRoom && !isCall && this.#error?.left ? this.#error : undefined
+    const isNewError = !isCall && !(isPart && error) && errorName.test(start)
+    this.#chars = (isPart || (error && !isNewError) ? this.#chars : 0) + text.length
+    if (isNewError) this.#error = { lines: this.#lines, left: traceMax.messageLines }
+    else this.#error = error && { lines: error.lines + 1, left: error.left - 1 }
+    return this.#lines - 1
   }
 
   #isPart(text: string): boolean {

@@ -123,6 +123,14 @@ t.test('a trace stays whole where a segment is full', async (t) => {
   t.same(await texts({ grep: 'boom', traces: true }), trace)
 })
 
+t.test('a trace that comes line by line stays whole too', async (t) => {
+  const { write, texts } = nodeOn(segmentsInMemory(), { bytesMax: mib })
+  const trace = ['boom', ...Array.from({ length: 20 }, () => '  at'.padEnd(500, 'x'))]
+  await write(`${web}.1.1`, flood(60))
+  for (const text of trace) await write(`${web}.1.1`, [lineOf(text, 100)])
+  t.same(await texts({ grep: 'boom', traces: true }), trace)
+})
+
 t.test('a search that matches everything yields the newest lines, says so, and leaves old segments unread', async (t) => {
   const store = segmentsInMemory()
   let reads = 0

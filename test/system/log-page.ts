@@ -67,7 +67,8 @@ async function play(t: Test, count: number): Promise<void> {
     t.match(await log.locator('.text').allTextContents(), { length: 4, 2: /^error late order=7/, 3: /^no end/ })
     await log.getByText('order=7').click()
     await page.getByText('1 line in all.').waitFor()
-    await go('logs/odd?grep=needle')
+    await go('logs/odd?grep=needle&since=yesterday')
+    await page.getByText('“since” in the address is ignored').waitFor()
     await log.locator('mark', { hasText: 'needle' }).waitFor()
   })
 

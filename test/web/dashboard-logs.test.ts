@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { SkeinError } from '../../lib/base/errors.js'
-import { searchAnswer } from '../../lib/contract/log-search.js'
+import { LineMatcher, searchAnswer } from '../../lib/contract/log-search.js'
 import { fromAnyRelease, type LogLine, type LogRequest, type LogSearchOptions } from '../../lib/contract/logs.js'
 import { jsonLine, plainText } from '../../lib/model/log-text.js'
 import { specRows } from '../../lib/web/dashboard/detail-rows.js'
 import { logRows } from '../../lib/web/dashboard/log-rows.js'
-import { entriesOf, trimmed, withNewRows } from '../../lib/web/dashboard/log-view.js'
+import { entriesOf, lastLinesOf, trimmed, withNewRows } from '../../lib/web/dashboard/log-view.js'
 import type { LogBatch, LogRow } from '../../lib/web/dashboard/protocol.js'
 
 const seeded = { numRuns: 100, seed: 1 }
@@ -68,6 +68,9 @@ t.test('the page drops whole milliseconds far from the reader, and knows where t
 t.test('a stack trace stays together while another task writes', async (t) => {
   const traces = [
     'Error: x\n    at f (a.js:1:1) {\n  code: 1\n}',
+    'Error: Cannot find module\nRequire stack:\n- /a.js\n    at f (a.js:1:1)',
+    'AssertionError [ERR_ASSERTION]: x\n\n  {\n+   a: 1\n  }\n\n    at f (a.js:1:1)',
+    'a.Exception: x\n\tat A.b\nCaused by: b.SQLException: y\nDetail: z\n\tat C.d',
     'java.lang.Error: x\n\tat A.b(A.java:1)\nCaused by: y\n\t... 3 more',
     'failed\nTraceback (most recent call last):\n  File "a"\nKeyError: 1\n\nDuring handling of the above exception:\n\nTraceback (most recent call last):\n  File "b"\nValueError: 2',
     'panic: x\n\ngoroutine 1 [running]:\nmain.main()\n\t/a.go:1 +0x1',
@@ -81,6 +84,29 @@ t.test('a stack trace stays together while another task writes', async (t) => {
       ['before', trace, 'after'],
     )
   }
+})
+
+t.test('a search for the first or last line of an entry finds the entry that the page shows', async (t) => {
+  const kinds = fc.array(fc.constantFrom('Error: x', 'plain', '    at f', '  more', 'Caused by: Error: y'), {
+    maxLength: 15,
+    size: 'max',
+  })
+  const property = fc.property(kinds, (kinds) => {
+    const texts = kinds.map((kind, n) => `${kind} <${n}>`)
+    const found = (grep = '') => {
+      const matcher = new LineMatcher({ grep, traces: true })
+      return String(textsOf(texts.flatMap((text) => matcher.push(lineOf(text)))))
+    }
+    const entries = entriesOf(texts.map((text) => rowOf(text))).map(textsOf)
+    return entries.every((entry) => [entry[0], entry.at(-1)].every((grep) => found(grep) === String(entry)))
+  })
+  t.doesNotThrow(() => fc.assert(property, seeded))
+  t.equal(entriesOf(['Error: x', 'plain', 'Error: y', '    at f'].map((text) => rowOf(text))).length, 3)
+})
+
+t.test('the last lines of a crash name the error, however long its trace is', async (t) => {
+  const texts = ['Error: no module', 'Require stack:', ...Array(80).fill('    at f'), 'bye']
+  t.match(lastLinesOf(texts.map((text) => rowOf(text))), { length: 12, 0: 'Error: no module', 6: '72 more lines', 11: 'bye' })
 })
 
 t.test('plain text has no control code, and is the same for one line as for many', async (t) => {

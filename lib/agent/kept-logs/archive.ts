@@ -151,7 +151,7 @@ export class LogArchive {
     const share = this.#shareOf(service)
     const fullBytes = Math.min(segmentBytesMax, bytesMax / segmentsMin)
     for (let rest = all; rest.length > 0; ) {
-      const segment = await this.#segmentFor(service, task, recordAt(rest, 0).atMs, fullBytes)
+      const segment = await this.#segmentFor(service, task, rest, fullBytes)
       const records = rest.subarray(0, cutOf(rest, fullBytes - segment.sizeBytes))
       rest = rest.subarray(records.length)
       const last = recordAt(records, records.lastIndexOf(newline, -2) + 1)
@@ -166,13 +166,16 @@ export class LogArchive {
     }
   }
 
-  /** A long line stays in one segment, because a search matches each segment alone. */
-  async #segmentFor(service: string, task: string, firstMs: number, fullBytes: number): Promise<Segment> {
+  /** A long line or a stack trace stays in one segment, because a search matches each segment alone. */
+  async #segmentFor(service: string, task: string, records: Buffer, fullBytes: number): Promise<Segment> {
+    const { atMs: firstMs, isIndented } = recordAt(records, 0)
     const share = this.#shareOf(service)
     const last = share.segments.get(task)?.at(-1)
     const growing = last && this.#growing.get(last)
     if (last !== undefined && growing !== undefined) {
-      const hasRoom = last.sizeBytes < fullBytes && firstMs - last.firstMs < this.options.keepMs / segmentsMin
+      // A quarter more holds a trace, and still bounds a segment whose every line is indented.
+      const room = isIndented ? 1.25 : 1
+      const hasRoom = last.sizeBytes < room * fullBytes && firstMs - last.firstMs < (room * this.options.keepMs) / segmentsMin
       if (hasRoom || (growing.isInLine && last.sizeBytes < fullBytes + piecesMax * lineBytesMax)) return last
     }
     if (last?.sizeBytes === 0) await this.#drop(last) // its first write failed

@@ -50,9 +50,9 @@ const readLimit: LogLimit = { lines: Infinity, chars: charsMax / 2 }
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function refuseConflicts({ follow, untilMs, head, tail, access }: LogRequest): void {
   if (follow && untilMs !== undefined)
-    throw invalidOption('until', 'it does not go with follow; leave one of them out', new Date(untilMs))
+    throw invalidOption('until', 'until does not go with follow; leave one of them out', new Date(untilMs))
   if (head !== undefined && (follow || access || tail !== undefined))
-    throw invalidOption('head', 'it does not go with follow, tail or access; leave one of them out', head)
+    throw invalidOption('head', 'head does not go with follow, tail or access; leave one of them out', head)
 }
 
 /** Yields the present lines sorted by time, then the notices, and with `follow` then the new lines. */
@@ -154,7 +154,7 @@ function deletedNotice(answers: readonly Answer[], fromMs: number): LogLine[] {
     noticeLine(
       'deleted',
       node.name,
-      `lines up to ${time} may be missing: ${node.name} has deleted old lines (--log-keep, --log-size)`,
+      `lines up to ${time} may be missing: ${node.name} deletes old lines (--log-keep, --log-size)`,
     ),
   ]
 }

@@ -48,17 +48,34 @@ export function indexOf(rows: readonly LogRow[], row: LogRow | undefined): numbe
 /** Groups each line with its stack trace, which lines of other tasks may have interrupted. */
 export function entriesOf(rows: readonly LogRow[]): LogRow[][] {
   const entries: LogRow[][] = []
-  const streams = new Map<string, { readonly finder: TraceFinder; entry: LogRow[] }>()
+  const streams = new Map<string, { readonly finder: TraceFinder; readonly entries: LogRow[][] }>()
   for (const row of rows) {
-    const stream = streams.get(streamOf(row)) ?? { finder: new TraceFinder(), entry: [] }
+    const stream = streams.get(streamOf(row)) ?? { finder: new TraceFinder(), entries: [] }
     streams.set(streamOf(row), stream)
-    if (!stream.finder.continues(row.text, row.atMs)) {
-      stream.entry = []
-      entries.push(stream.entry)
+    const reach = stream.finder.reach(row.text, row.atMs)
+    let entry = [row]
+    entries.push(entry)
+    while (entry.length <= reach) {
+      const later = entry.splice(0)
+      entry = stream.entries.pop() as LogRow[]
+      entry.push(...later)
     }
-    stream.entry.push(row)
+    stream.entries.push(entry)
   }
-  return entries
+  return entries.filter(({ length }) => length > 0)
+}
+
+/** What fits a problem's entry. A trace names its error at its start or its end, so its middle is left out. */
+const lastMax = { lines: 16, chars: 500, traceStart: 6, traceEnd: 4 }
+
+export function lastLinesOf(rows: readonly LogRow[]): string[] {
+  const { lines, chars, traceStart, traceEnd } = lastMax
+  const shortened = entriesOf(rows).flatMap((entry) => {
+    const texts = entry.map(({ text }) => (text.length > chars ? `${text.slice(0, chars)}…` : text))
+    const middle = texts.length - traceStart - traceEnd
+    return middle > 1 ? texts.toSpliced(traceStart, middle, `    … ${middle} more lines`) : texts
+  })
+  return shortened.slice(-lines)
 }
 
 /** Tells a line from the others of its millisecond, in an address (FNV-1a). */

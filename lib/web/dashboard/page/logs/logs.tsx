@@ -1,12 +1,13 @@
 /** The log of a stack, a service or a task: as a page that fills the window, and as a panel of the service's page. */
 import { useEffect, useMemo, useState } from 'preact/hooks'
+import { lastLinesOf } from '../../log-view.js'
 import type { LogRow, ServiceRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
 import { Fault, Panel, Title } from '../parts.js'
 import { useSite } from '../site.js'
 import type { LineLook } from './line.js'
 import { Lines } from './lines.js'
-import { LogReader, type LogSearch, readPage } from './reader.js'
+import { LogReader, type LogSearch, readPage, timeFaults } from './reader.js'
 import { Search } from './search.js'
 
 interface Subject {
@@ -74,7 +75,7 @@ function Log({ nameChars, ...log }: ReturnType<typeof useLog>) {
   return (
     <div class="logs" style={{ '--name': `${nameChars}ch` }}>
       <div class="gaps">
-        {[log.reader.fault, ...log.reader.notices].map((text) => (
+        {[...timeFaults(log.look.search), log.reader.fault, ...log.reader.notices].map((text) => (
           <Fault key={text} text={text} />
         ))}
       </div>
@@ -110,18 +111,17 @@ function Download({ reader, look, name }: { reader: LogReader; look: LineLook; n
   )
 }
 
-/** Node.js ends a crash with about this many lines, of which the first ones name the error. */
-const lastLines = 20
+/** Enough to reach the start of a long stack trace. */
+const lastLines = 300
 
 /** What a task wrote before it ended. In a crash loop, the lines stay until those of the next attempt have arrived. */
 export function LastLines({ task }: { task: string }) {
   const [text, setText] = useState('Asking for the last lines…')
   useEffect(() => {
     const stop = new AbortController()
-    readPage(`logs/${task}?lines=${2 * lastLines}`, stop.signal).then(
+    readPage(`logs/${task}?lines=${lastLines}`, stop.signal).then(
       ({ rows, notices = [] }) => {
-        const texts = rows.slice(-lastLines).map(({ text }) => (text.length > 500 ? `${text.slice(0, 500)}…` : text))
-        setText(texts.join('\n').trimEnd() || ['No line of this task was found.', ...notices].join('\n'))
+        setText(lastLinesOf(rows).join('\n').trimEnd() || ['No line of this task was found.', ...notices].join('\n'))
       },
       (error: Error) => stop.signal.aborted || setText(`The last lines cannot be read: ${error.message}`),
     )

@@ -36,6 +36,15 @@ const downloadBytesMax = 256 * 1024 * 1024
 
 const msOf = (time = ''): number | undefined => Date.parse(time) || undefined
 
+/** Names the times of an address that the search cannot use. */
+export function timeFaults({ last, since, until, at }: LogSearch): string[] {
+  const faults = Object.entries({ since, until, at })
+    .filter(([, time]) => time && Number.isNaN(Date.parse(time)))
+    .map(([name]) => `“${name}” in the address is ignored: expected a time such as 2026-01-31T12:00Z`)
+  if (!last || last === 'between' || periods.has(last)) return faults
+  return [...faults, `“last” in the address is ignored: expected one of ${[...periods.keys()].join(', ')}`]
+}
+
 export class LogReader {
   stretch: Stretch
   /** The row that stays in its place on the screen. Without one, the view keeps to the end. */
