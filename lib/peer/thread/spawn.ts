@@ -19,6 +19,8 @@ export function spawn(data: Omit<ThreadData, 'ports' | 'nodeOptions'>): { readon
     const worker = new Worker(program, {
       eval: true,
       name: 'skein',
+      // Node misses that a socket closes a task's pipe. It would close that number again at the end, when the app may own it.
+      trackUnmanagedFds: false,
       // Yarn's Plug'n'Play finds packages only through its preloads.
       env: process.versions.pnp === undefined ? env : { ...process.env },
       execArgv: [...(nodeOptions?.split(' ') ?? []), ...process.execArgv].filter((flag) => keptFlags.test(flag)),

@@ -1,5 +1,6 @@
 // The apps' API, with a thread and without.
 import { once } from 'node:events'
+import { closeSync, openSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
@@ -197,12 +198,15 @@ for (const thread of [false, true]) {
       })()
       await t.rejects(peer.stop({ drain: true, tasks: 'keep' }), { code: 'ERR_SKEIN_INVALID_OPTION' })
       await client.stop()
+      // These take the numbers that the task's pipes had.
+      const files = Array.from({ length: 64 }, () => openSync(drivers, 'r'))
       stopping.abort()
       t.equal(peer.ready(), false)
       t.same(
         [await peer.ended, await watched, signal.aborted, peer.live(), peer.leading],
         [undefined, undefined, true, false, false],
       )
+      t.doesNotThrow(() => files.map((fd) => closeSync(fd)), "the app's files stay open")
       t.equal(peer.status().role, 'manager')
       for (const each of [peer, client]) await t.rejects(each.kv.get('peer'), { code: 'ERR_SKEIN_STOPPED' })
       const own = new Error('the vault is closed')
