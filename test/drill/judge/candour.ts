@@ -33,7 +33,9 @@ export function namesCause(complaints: readonly string[], errand: Errand, distur
   const services = ['app', 'api', 'web', 'front', ...(errand === 'order' ? ['db'] : []), ...(errand === 'cart' ? ['cache'] : [])]
   const causes = [
     ...hosts,
-    ...services.map((service) => `shop_${service} (runs 0|runs, but accepts|has no healthy|has no task|keeps crashing|answers with errors)`),
+    ...services.map(
+      (service) => `shop_${service} (runs 0|runs, but accepts|has no healthy|has no task|keeps crashing|answers with errors)`,
+    ),
     'no (quorum|leader)',
     'No manager answers',
     '[01] of 3 managers',
