@@ -66,7 +66,7 @@ function cellsOf(server: Server, indexes: readonly number[], { isPresenting: isS
       if (cell === undefined)
         return (
           <td key={index}>
-            <div class="entry" />
+            <div key="empty" class="entry" />
           </td>
         )
       const state =
