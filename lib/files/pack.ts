@@ -34,11 +34,12 @@ export async function* pack({ name, entries, read }: Folder): AsyncGenerator<Uin
   yield archiveEnd
 }
 
-export async function digestOf(folder: Folder, signal?: AbortSignal): Promise<string> {
+export async function digestOf(folder: Folder, signal?: AbortSignal, count?: (bytes: number) => void): Promise<string> {
   const hash = createHash('sha256')
   for await (const chunk of pack(folder)) {
     if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `reading ${folder.name} was aborted`, { what: 'files' })
     hash.update(chunk)
+    count?.(chunk.length)
   }
   return `sha256:${hash.digest('hex')}`
 }

@@ -1,11 +1,12 @@
 /** The leader keeps dialling a manager that has died. An upload must not wait for that link. */
 import { randomBytes } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { everybody } from '../../lib/overlay/transport/index.js'
 import { leaderOf, Place } from '../cluster/places.js'
 import { network } from './network.js'
-import { clock, connect, eventually, freshDir, startCluster, startPeer } from './support.js'
+import { clock, connect, eventually, freshDir, pass, startCluster, startPeer } from './support.js'
 
 const bytes = randomBytes(1_000_000)
 
@@ -34,3 +35,27 @@ for (const at of [1, 2])
     t.teardown(clock.after(30_000, () => late.abort()))
     await t.resolveMatch(peer.blobs.put(bytes, { signal: late.signal }), { sentBytes: bytes.length })
   })
+
+const stackOf = (name: string) => ({
+  name,
+  text: 'services: { app: { image: app, scale: 0, volumes: ["./conf:/conf:ro"] } }',
+  files: { conf: 'given' },
+})
+
+t.test('a deploy sends the files that were collected since its plan found them', async (t) => {
+  const { stacks } = await startPeer(t, {})
+  await stacks.deploy(stackOf('old'))
+  await stacks.remove('old')
+  await t.resolves(stacks.deploy(stackOf('new'), { confirm: () => pass(30_000).then(() => true) }))
+})
+
+t.test('files that need no upload are kept for the write that follows', async (t) => {
+  const [{ services }, files] = [await startPeer(t, {}), freshDir(t)]
+  writeFileSync(`${files}/run`, 'given')
+  const spec = { name: 'app', mode: { replicas: 0 }, task: { files, command: ['./run'] } }
+  await services.create(spec)
+  await services.remove('app')
+  const sent = await services.sendFiles(spec, { onProgress: () => t.fail('the files are sent again') })
+  await pass(30_000)
+  await t.resolves(services.create(sent))
+})

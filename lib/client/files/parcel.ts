@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
+import type { Call } from '../../contract/call.js'
 import type { Cluster } from '../../contract/cluster.js'
 import { type Folder, type FolderOptions, folderInMemory, folderOnDisk } from '../../files/folder.js'
 import { changedMeanwhile, digestOf, pack } from '../../files/pack.js'
@@ -13,6 +14,8 @@ import { changedMeanwhile, digestOf, pack } from '../../files/pack.js'
 export interface Parcel {
   readonly folder: Folder
   readonly digest: string
+  /** The size of the blob. */
+  readonly packedBytes: number
   readonly isDirectory: boolean
   readonly sizeBytes: number
   /** Files and links. */
@@ -32,9 +35,14 @@ export async function readParcel(source: Source, options: FolderOptions, signal?
     const folder = typeof source === 'string' ? await folderOnDisk(source, options) : folderInMemory(source, options)
     if (folder === undefined) return undefined
     const files = folder.entries.filter(({ type }) => type !== 'directory')
+    let packedBytes = 0
+    const digest = await digestOf(folder, signal, (bytes) => {
+      packedBytes += bytes
+    })
     return {
       folder,
-      digest: await digestOf(folder, signal),
+      digest,
+      packedBytes,
       isDirectory: folder.entries[0]?.type === 'directory',
       sizeBytes: files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
       count: files.length,
@@ -55,6 +63,11 @@ export async function readParcel(source: Source, options: FolderOptions, signal?
 export function withRemedy(error: unknown, remedy: string): unknown {
   if (!(error instanceof SkeinError) || isSkeinError(error, 'ERR_SKEIN_ABORTED')) return error
   return new SkeinError(error.code, `${error.message}; ${remedy}`, error.detail, { cause: error.cause })
+}
+
+/** False if the parcel has to be sent. Without a reservation, a stored parcel could be collected before the write that names it. */
+export async function reserveParcel(blobs: Cluster['blobs'], { digest, packedBytes }: Parcel, call: Call): Promise<boolean> {
+  return (await blobs.missing([digest], call, packedBytes)).length === 0
 }
 
 /** Uploads a parcel through a temporary file. An upload that was cut off goes on where it was. */

@@ -9,7 +9,7 @@ import type { Mount } from '../../model/mount.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ServiceSpec, TaskTemplate } from '../../model/service.js'
 import { invalid } from '../../model/validate.js'
-import { type Parcel, readParcel, sendParcel, withRemedy } from './parcel.js'
+import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from './parcel.js'
 
 export const ignoreRemedy = `list what the task does not need in ${ignoreFile}`
 
@@ -64,13 +64,13 @@ export function withPathsOf(given: ServiceSpec | undefined, spec: ServiceSpec): 
 export async function sendFilesOf(blobs: Cluster['blobs'], given: ServiceSpec, o: SendOptions = {}): Promise<ServiceSpec> {
   const { signal } = o
   const { spec, parcels } = await readFilesOf(given, signal)
-  const digests = parcels.map(({ digest }) => digest)
-  const missing = await blobs.missing(digests, signal && { signal }).catch((error: unknown): readonly string[] => {
-    // A worker's key may confirm a service, and uploads nothing. The write refuses whatever else the caller may not do.
-    if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) return []
-    throw error
-  })
-  for (const parcel of parcels.filter(({ digest }) => missing.includes(digest))) {
+  for (const parcel of parcels) {
+    const isStored = await reserveParcel(blobs, parcel, signal ? { signal } : {}).catch((error: unknown) => {
+      // A worker's key may confirm a service, and uploads nothing. The write refuses whatever else the caller may not do.
+      if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) return true
+      throw error
+    })
+    if (isStored) continue
     const what = parcel.folder.name
     const onProgress = (doneBytes: number, sizeBytes: number): void => o.onProgress?.({ what, doneBytes, sizeBytes })
     await sendParcel(blobs, parcel, { signal, onProgress })

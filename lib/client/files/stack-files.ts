@@ -5,13 +5,14 @@ import { join, relative, sep } from 'node:path'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Stack, StackPath } from '../../compose/loaded-stack.js'
 import type { PlannedFiles, StackEvent } from '../../contract/stacks.js'
+import { digestsOfFiles } from '../../model/blob.js'
 import { copyPathOf, filesLevel } from '../../model/files.js'
 import { findLevel } from '../../model/level.js'
 import type { FilesMount, Mount } from '../../model/mount.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { namedSourceOf } from '../../model/volume.js'
 import type { Workflow } from '../workflow.js'
-import { type Parcel, readParcel, sendParcel, withRemedy } from './parcel.js'
+import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from './parcel.js'
 import { ignoreRemedy, withCode } from './spec-files.js'
 import {
   groupsOf,
@@ -30,7 +31,7 @@ import {
 export interface StackFiles {
   readonly services: readonly ServiceSpec[]
   readonly planned: readonly PlannedFiles[]
-  /** The parcels that the cluster lacks. */
+  /** The parcels that the cluster lacks, or that are new to the service. */
   readonly parcels: readonly { readonly service: string; readonly parcel: Parcel }[]
 }
 
@@ -48,13 +49,14 @@ export async function planFiles(flow: Workflow, stack: Stack, running: readonly 
   return await plan.result()
 }
 
-export async function sendFiles(flow: Workflow<StackEvent>, { parcels }: StackFiles): Promise<void> {
+export async function sendFiles(flow: Workflow<StackEvent>, parcels: StackFiles['parcels']): Promise<void> {
   const { remainingMs, call } = flow
   const signals = [
     call.signal ?? [],
     remainingMs === undefined ? [] : AbortSignal.timeout(Math.min(remainingMs, 2 ** 31 - 1)),
   ].flat()
   for (const { service, parcel } of parcels) {
+    if (await reserveParcel(flow.cluster.blobs, parcel, flow.call)) continue
     const onProgress = (doneBytes: number, sizeBytes: number): void =>
       flow.emit({ type: 'transfer', service, what: parcel.folder.name, doneBytes, sizeBytes })
     await sendParcel(flow.cluster.blobs, parcel, { signal: AbortSignal.any(signals), onProgress }).catch((error: unknown) => {
@@ -122,18 +124,16 @@ class FilesPlan {
   async result(): Promise<StackFiles> {
     const { cluster, call } = this.#flow
     const digests = [...new Set(this.#read.map(({ parcel }) => parcel.digest))]
-    const missing = new Set(
-      digests.length === 0 || (await this.#isBelowLevel()) ? [] : await cluster.blobs.missing(digests, call),
-    )
-    const planned = this.#read.map(({ path, services, parcel: { digest, sizeBytes, count } }): PlannedFiles => {
-      const has = (name: string): boolean => {
-        const { files, mounts = [] } = this.#running.find((spec) => spec.name === name)?.task ?? {}
-        return files === digest || mounts.some((mount) => mount.type === 'files' && mount.digest === digest)
-      }
-      return { path, services, action: missing.has(digest) || !services.every(has) ? 'send' : 'none', sizeBytes, count }
+    const canSend = digests.length > 0 && !(await this.#isBelowLevel())
+    const missing = new Set(canSend ? await cluster.blobs.missing(digests, call) : [])
+    const lacks = (name: string, { digest }: Parcel): boolean =>
+      missing.has(digest) || !digestsOfFiles(this.#running.find((spec) => spec.name === name)?.task ?? {}).includes(digest)
+    const planned = this.#read.map(({ path, services, parcel }): PlannedFiles => {
+      const action = services.some((name) => lacks(name, parcel)) ? 'send' : 'none'
+      return { path, services, action, sizeBytes: parcel.sizeBytes, count: parcel.count }
     })
-    const parcels = this.#read.flatMap(({ services: [service = ''], parcel }) =>
-      missing.delete(parcel.digest) ? [{ service, parcel }] : [],
+    const parcels = this.#read.flatMap(({ services, parcel }) =>
+      services.filter((name) => canSend && lacks(name, parcel)).map((service) => ({ service, parcel })),
     )
     return { services: [...this.#specs.values()], planned: [...planned, ...this.#staying], parcels }
   }

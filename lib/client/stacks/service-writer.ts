@@ -14,6 +14,7 @@ import { awaiting, type Claims, claimsOf, contest, excludes, isSetAside, setAsid
 import { resolveDependency } from '../../model/order.js'
 import { isUnderWay } from '../../model/rollout.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../model/service.js'
+import { sendFiles } from '../files/stack-files.js'
 import { goalAfter, type ServiceGoal } from '../follow/goals.js'
 import { reachAll, timeoutCodes } from '../waiting/goals.js'
 import type { ServiceOutcomes } from '../waiting/service-outcomes.js'
@@ -29,6 +30,7 @@ const restoreWithinMs = 5_000
 export class ServiceWriter {
   readonly #flow: Workflow<StackEvent>
   readonly #plan: PreparedDeploy['services']
+  readonly #files: PreparedDeploy['files']
   readonly #outcomes: ServiceOutcomes
   readonly #record: DeployRecord
   /** All specs of the files, in the order in which they are written. */
@@ -45,9 +47,10 @@ export class ServiceWriter {
   /** Pruned services that were stopped early. */
   readonly #stopped: Service[] = []
 
-  constructor(flow: Workflow<StackEvent>, { stack, services: plan }: PreparedDeploy, record: DeployRecord) {
+  constructor(flow: Workflow<StackEvent>, { stack, services: plan, files }: PreparedDeploy, record: DeployRecord) {
     this.#flow = flow
     this.#plan = plan
+    this.#files = files
     this.#outcomes = record.outcomes
     this.#record = record
     this.#specs = serversFirst(stack.services, plan)
@@ -137,6 +140,9 @@ export class ServiceWriter {
         if (current !== undefined && needsRetry(current, this.#plan)) await this.#retry(current)
         continue
       }
+      // Another deploy of the same files may have ended their reservation meanwhile.
+      const parcels = this.#files.parcels.filter(({ service }) => service === name)
+      await sendFiles(this.#flow, parcels)
       const isWhole = !held.some((claims) => contest(claims, this.#claimsOf(spec)))
       this.#outcomes.add(await this.#put(isWhole ? spec : awaiting(spec, held), takeFrom))
       if (isWhole) this.#complete.add(name)
