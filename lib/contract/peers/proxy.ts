@@ -9,8 +9,11 @@ export type ProxyRequest =
   | { readonly type: 'listener'; readonly port: number; readonly scheme: 'http' | 'https'; readonly service?: string }
   /** Asks for the requests that the node has counted for canaries. */
   | { readonly type: 'canaries' }
-  /** Asks for how long these services, by id, have had no request and no open connection. */
-  | { readonly type: 'idle'; readonly services: readonly string[] }
+  /**
+   * Asks for how long these services, by id, have had no request and no open connection. Their present tasks then get no new
+   * client for `holdMs`; 0 ends that. Proxies before 0.6.0 ignore `holdMs`.
+   */
+  | { readonly type: 'idle'; readonly services: readonly string[]; readonly holdMs?: number }
   /** Asks for addresses on the node that lead to these tasks or services, by id. */
   | { readonly type: 'addresses'; readonly tasks: readonly string[] }
   /** Asks whether a connection passes to a task on another node. Earlier releases give no answer. */

@@ -79,7 +79,7 @@ export class Dialer {
     let tried: Set<string> | undefined
     let why = noneReady
     for (let nowMs = beganMs; nowMs < untilMs && client?.destroyed !== true; nowMs = performance.now()) {
-      const task = this.#pick(to, nowMs, tried)
+      const task = wakeMs !== undefined && sleepers.isHeld(to.service) ? undefined : this.#pick(to, nowMs, tried)
       if (task === undefined) {
         if (catalog.service(to.service) === undefined) break
         // The wait hides a restart. A failed ready check may last long, and waiting clients would pile up.
@@ -114,11 +114,11 @@ export class Dialer {
   }
 
   /** One attempt at one task. The balancer avoids a task that fails, but does not count this connection as load. */
-  open({ id, node, address }: Located, { port, carries = 'tcp' }: Destination): Promise<Duplex> {
-    const { node: self, local, tunnels, balancer } = this.#world
+  open({ id, node, address }: Located, { service, port, carries = 'tcp' }: Destination): Promise<Duplex> {
+    const { node: self, local, tunnels, balancer, sleepers } = this.#world
     const beganMs = performance.now()
     const request = { task: id, port, carries, isLastResort: balancer.isAvoided(id, beganMs) }
-    return new Promise((resolve, reject) => {
+    const attempt = new Promise<Duplex>((resolve, reject) => {
       let stream: Duplex | undefined
       let isSettled = false
       const fail = (error: unknown): void => {
@@ -145,6 +145,8 @@ export class Dialer {
         fail(error)
       }
     })
+    sleepers.noteAttempt(service, attempt)
+    return attempt
   }
 
   /**

@@ -103,8 +103,8 @@ export class LoopbackPorts implements ProxyPart {
   }
 
   async #connect({ to, preferred = '' }: GatewayRequest, client: Socket): Promise<Connected> {
-    const { catalog, balancer, dialer, counters } = this.#context
-    if (dialer.holds.has(to.service)) return await dialer.dial(to, client)
+    const { catalog, balancer, dialer, counters, sleepers } = this.#context
+    if (dialer.holds.has(to.service) || sleepers.isHeld(to.service)) return await dialer.dial(to, client)
     const task = balancer.isOffered(preferred) && !balancer.isAvoided(preferred, performance.now()) && catalog.task(preferred)
     const stream = task && (await dialer.open(task, to).catch(() => counters.add('retries')))
     if (stream) for (const id of [to.service, preferred]) dialer.traffic.arrived(id)

@@ -33,6 +33,8 @@ export class Sleepers {
   readonly #queues = new Map<string, Queue>()
   readonly #usedAtMs = new Map<string, number>()
   readonly #refusals = new Map<string, string>()
+  readonly #attempts = new Map<string, number>()
+  readonly #holds = new Map<string, { readonly tasks: ReadonlySet<string>; readonly untilMs: number }>()
 
   constructor(catalog: Catalog, wake: (service: string) => Promise<void>) {
     this.#catalog = catalog
@@ -40,10 +42,9 @@ export class Sleepers {
     catalog.observe(({ services, removed }) => {
       for (const id of removed) {
         this.release(id)
-        this.#usedAtMs.delete(id)
-        this.#refusals.delete(id)
+        for (const each of [this.#usedAtMs, this.#refusals, this.#attempts, this.#holds]) each.delete(id)
       }
-      for (const { id, isAsleep } of services) if (!isAsleep) this.#refusals.delete(id)
+      for (const { id, isAsleep } of services) (isAsleep ? this.#holds : this.#refusals).delete(id)
     })
   }
 
@@ -52,9 +53,37 @@ export class Sleepers {
     this.#usedAtMs.set(service, nowMs)
   }
 
+  /** A connection is on its way to a task, whose node cannot count it yet. */
+  noteAttempt(service: string, attempt: Promise<unknown>): void {
+    if (this.#catalog.service(service)?.wakeTimeoutMs === undefined) return
+    this.#attempts.set(service, (this.#attempts.get(service) ?? 0) + 1)
+    const end = (): void => {
+      const count = this.#attempts.get(service)
+      if (!count) return
+      this.#attempts.set(service, count - 1)
+      this.noteUse(service, performance.now())
+    }
+    attempt.then(end, end)
+  }
+
+  /** The leader is about to put the service to sleep. The hold ends with the present tasks, or after `forMs`. */
+  hold(service: string, forMs: number): void {
+    const tasks = new Set(this.#catalog.tasksOf(service).map(({ id }) => id))
+    this.#holds.set(service, { tasks, untilMs: performance.now() + forMs })
+  }
+
+  /** New clients must wait, because the tasks that still look ready are about to stop. */
+  isHeld(service: string): boolean {
+    if (this.#catalog.service(service)?.isAsleep) return true
+    const hold = this.#holds.get(service)
+    if (hold === undefined || performance.now() >= hold.untilMs) return false
+    return this.#catalog.ready(service).some(({ id }) => hold.tasks.has(id))
+  }
+
   /** For how long no client of this node has asked or waited for the service. */
   idleMs(service: string): number {
-    return this.#queues.has(service) ? 0 : performance.now() - (this.#usedAtMs.get(service) ?? this.#startedMs)
+    if (this.#queues.has(service) || this.#attempts.get(service)) return 0
+    return performance.now() - (this.#usedAtMs.get(service) ?? this.#startedMs)
   }
 
   /**
@@ -105,6 +134,8 @@ export class Sleepers {
 
   #askIfDue(service: string, queue: Queue): void {
     if (!this.#catalog.service(service)?.isAsleep || queue.askAtMs === undefined || performance.now() < queue.askAtMs) return
+    // An earlier wake could overtake the order to stop these tasks, and offer them to the clients again.
+    if (this.#catalog.ready(service).length > 0) return
     queue.askAtMs = undefined
     void this.#wake(service)
       .catch((error: unknown) => this.#refusals.set(service, messageOf(error)))

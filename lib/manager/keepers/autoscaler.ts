@@ -33,6 +33,8 @@ interface Followed {
 
 /** A longer pause delays growth. A round costs a few microseconds for each service and node. */
 const roundMs = 500
+/** Covers the proxies' answers and the write of a sleep. If the leader dies in between, new clients wait this long. */
+const sleepHoldMs = 10_000
 
 /** Lets `orchestrator/autoscale` decide about every service with `autoscale`, and writes the counts. */
 export class Autoscaler implements Keeper {
@@ -101,23 +103,37 @@ export class Autoscaler implements Keeper {
     if (sleepy.length > 0 && !this.#isAsking) void this.#putToSleep(sleepy)
   }
 
-  /** Gossip is seconds old, and a connection that has opened since must not be cut. So every proxy is asked. */
-  async #putToSleep(services: readonly Service[]): Promise<void> {
-    const { clock, proxies } = this.#world
+  /** The proxies hold new clients from their last answer on. Otherwise a client could still reach a task that then stops. */
+  async #putToSleep(sleepy: readonly Service[]): Promise<void> {
     this.#isAsking = true
-    const all = await proxies.askAll({ type: 'idle', services: services.map(({ id }) => id) })
-    this.#isAsking = false
-    const answers = all.filter(({ node }) => node.state !== 'down')
-    for (const [at, service] of services.entries()) {
+    const held = await this.#idleOf(sleepy, 0)
+    const writes = (await this.#idleOf(held, sleepHoldMs)).map((service) => {
       const followed = this.#followed.get(service.id)
-      if (followed === undefined) continue
+      const reason = `asleep after ${downAfterMsOf(service) / 1_000} s without a request or a connection`
+      return followed && this.#write(followed, countOp(service, 0, reason))
+    })
+    await Promise.all(writes)
+    const view = this.#world.store.view()
+    const awake = held.filter(({ id }) => view.service(id)?.autoscaled?.replicas !== 0)
+    await this.#idleOf(awake, 0)
+    this.#isAsking = false
+  }
+
+  /** Gossip is seconds old, and a connection that has opened since must not be cut. So every proxy is asked. */
+  async #idleOf(services: readonly Service[], holdMs: number): Promise<readonly Service[]> {
+    if (services.length === 0) return []
+    const { clock, proxies } = this.#world
+    const all = await proxies.askAll({ type: 'idle', services: services.map(({ id }) => id), holdMs })
+    const answers = all.filter(({ node }) => node.state !== 'down')
+    return services.filter((service, at) => {
+      const followed = this.#followed.get(service.id)
+      if (followed === undefined) return false
       const downAfterMs = downAfterMsOf(service)
       // A node that does not answer may have a client, so it counts as busy.
       const idleMs = answers.reduce((least, answer) => Math.min(least, answer.idleMs?.[at] ?? 0), downAfterMs)
       Object.assign(followed, { askAtMs: clock.now() + downAfterMs - idleMs, askedVersion: service.version })
-      if (idleMs === downAfterMs && followed.maySleep)
-        void this.#write(followed, countOp(service, 0, `asleep after ${downAfterMs / 1_000} s without a request or a connection`))
-    }
+      return idleMs === downAfterMs && followed.maySleep
+    })
   }
 
   /** One command for each service, so that a refusal by a quota holds no other service back. */

@@ -32,6 +32,7 @@ export async function answerLeader(
     case 'canaries':
       return { canaries: context.dialer.canaries.reports() }
     case 'idle':
+      for (const service of request.services) context.sleepers.hold(service, request.holdMs ?? 0)
       return { idleMs: await idleMsOf(context, virtual, request.services) }
     case 'addresses':
       return await virtual.addressesOf(request.tasks)
