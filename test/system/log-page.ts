@@ -42,7 +42,7 @@ async function play(t: Test, count: number): Promise<void> {
 
   await t.test('it draws few lines, finds one with its trace and its neighbours, and downloads all', async (t) => {
     await go('logs/web')
-    await log.locator('.line').first().waitFor()
+    await log.locator('.line').nth(499).waitFor()
     t.equal(await log.locator('.line').count(), 500)
     const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download' }).click()])
     const lines = (await readFile(await download.path(), 'utf8')).trimEnd().split('\n')
@@ -64,6 +64,7 @@ async function play(t: Test, count: number): Promise<void> {
     await go('logs/odd')
     await log.getByText(`\ufffd${markup}`, { exact: true }).waitFor()
     await log.getByRole('button', { name: 'Show all 1,000,006 characters' }).waitFor()
+    await log.getByText('no end').waitFor()
     t.match(await log.locator('.text').allTextContents(), { length: 4, 2: /^error late order=7/, 3: /^no end/ })
     await log.getByText('order=7').click()
     await page.getByText('1 line in all.').waitFor()

@@ -40,7 +40,8 @@ async function containerOf(name: string): Promise<string | undefined> {
   return (await engine.docker.listContainers({ filters: { label: [`skein.service.name=${name}`] } }))[0]?.Id
 }
 
-const titles = async (): Promise<string> => (await peer.problems()).items.map(({ title }) => title).join('\n')
+const listed = (words: string) =>
+  eventually(words, async () => (await peer.problems()).items.some(({ title }) => title.includes(words)))
 const team = peer.namespace('team')
 const waits = (task: string, why: RegExp) =>
   eventually(`${task} waits`, async () => why.test((await team.tasks.why(task).catch(() => undefined))?.text ?? ''))
@@ -63,7 +64,7 @@ t.test('over the quota only the writer stops, and it returns after a clean-up', 
   await team.services.create(service('uploads', 'fallocate -l 8M /data/big'))
   await waits('uploads.1', /hold 8 MiB, and its quota volumeBytes is 5 MiB; delete files with/)
   t.equal((await team.volumes.get('uploads')).sizeBytes, 8 * mebibyte)
-  t.match(await titles(), 'Namespace team is over its quota volumeBytes')
+  await listed('Namespace team is over its quota volumeBytes')
   await t.rejects(
     team.volumes.import('more', [spawnSync('tar', ['-c', '-C', `${disk}/volumes`, 'metadata.db']).stdout]),
     /over the quota volumeBytes/,
@@ -88,7 +89,7 @@ t.test('a task that fills the disk is killed, and its successor waits for room',
   const reader = await containerOf('reader')
   await team.services.create(service('filler', 'for n in $(seq 28); do head -c 10485760 /dev/zero >> /data/big; sleep 0.1; done'))
   await waits('filler.1', /its service was filling the node's disk/)
-  t.match(await titles(), 'team/filler was filling the disk of m')
+  await listed('team/filler was filling the disk of m')
   await team.services.run('filler', ['rm', '/data/big'])
   await eventually('the filler is back', async () => (await team.services.get('filler')).running === 1)
   t.same([await containerOf('quiet'), await containerOf('reader')], [quiet, reader])
