@@ -13,12 +13,13 @@ import {
   type SessionApi,
   type TaskReport,
 } from '../contract/peers/session.js'
-import type { DriverHost, LogOptions, RuntimeDriver, UnitLogLine } from '../drivers/driver.js'
+import type { DriverHost, RuntimeDriver } from '../drivers/driver.js'
 import { DriverRegistry } from '../drivers/registry.js'
 import type { TaskBlobs } from '../drivers/task-blobs.js'
 import type { GenericIds } from '../model/generic.js'
 import type { NodeDescription } from '../model/node.js'
 import { stoppedMessage } from '../model/task.js'
+import type { LogOptions, UnitLogLine } from '../model/task-io.js'
 import type { Storage } from '../storage/storage.js'
 import { liveSession, openSession, type SessionParts } from './agent-session.js'
 import { LogArchive, type LogRetention } from './kept-logs/archive.js'

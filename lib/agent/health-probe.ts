@@ -3,9 +3,10 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { isSkeinError, messageOf } from '../base/errors.js'
-import type { Assigned, ExecOptions, Unit } from '../drivers/driver.js'
+import type { Assigned, Unit } from '../drivers/driver.js'
 import type { HealthCheck } from '../model/health.js'
 import { hasOwnAddress } from '../model/port.js'
+import type { ExecOptions } from '../model/task-io.js'
 
 export interface ProbeTarget {
   readonly unit: Pick<Unit, 'exec' | 'host' | 'forwardedPorts'>

@@ -9,7 +9,7 @@ import type { Logger } from '../base/logger.js'
 import { pause } from '../base/pause.js'
 import type { Random } from '../base/random.js'
 import type { AssignedTask, TaskReport } from '../contract/peers/session.js'
-import type { Assigned, KeptLog, LogOptions, RuntimeDriver, Unit, UnitEnd, UnitLogLine } from '../drivers/driver.js'
+import type { Assigned, KeptLog, RuntimeDriver, Unit, UnitEnd } from '../drivers/driver.js'
 import { abilitiesOf, unmetNeed } from '../model/driver-abilities.js'
 import {
   changesHealth,
@@ -23,6 +23,7 @@ import {
   unreadyWords,
 } from '../model/health.js'
 import { type DesiredState, isTerminal, neverStartedMessage } from '../model/task.js'
+import type { LogOptions, UnitLogLine } from '../model/task-io.js'
 import type { GenericPool } from './generic-pool.js'
 import { type HealthResult, watchHealth, watchReadiness } from './health-check.js'
 import { endedUnhealthyText } from './health-rules.js'

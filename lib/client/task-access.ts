@@ -9,7 +9,7 @@ import { retryClassOf } from '../base/retry.js'
 import { refuseUnknown, sharedOptions } from '../contract/call-options.js'
 import { piecesOf, type TaskRequest, taskRequestSchema } from '../contract/peers/task-access.js'
 import type { Tasks } from '../contract/tasks.js'
-import type { TerminalSize } from '../drivers/driver.js'
+import type { TerminalSize } from '../model/task-io.js'
 import type { Calls } from './calls.js'
 
 /** How long a broken exec waits to learn of a new leader. A longer time delays the error when no manager is left. */

@@ -1,7 +1,7 @@
 /** What the loader makes of the files of a stack. */
+import type { EngineNetwork } from '../model/network.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { StackBuild } from './build-settings.js'
-import type { StackNetwork } from './networks.js'
 import type { Note } from './note.js'
 
 /** A config or secret that a deploy creates. */
@@ -63,4 +63,13 @@ export interface Stack {
 export interface StackOutline extends Omit<Stack, 'secrets' | 'configs'> {
   readonly secrets: readonly Omit<StackConfig, 'data'>[]
   readonly configs: readonly Omit<StackConfig, 'data'>[]
+}
+
+/** A network that the stack defines. A deploy creates it if it does not exist. */
+export interface StackNetwork {
+  /** Its name in the cluster. */
+  readonly name: string
+  readonly labels: Readonly<Record<string, string>>
+  /** Its settings in each node's container engine. */
+  readonly engine?: EngineNetwork
 }

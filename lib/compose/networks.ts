@@ -1,23 +1,16 @@
 /** Reads `networks:` of a stack file: external networks, and networks that the stack defines. */
-import { checkEngineNetwork, defaultNetwork, type EngineNetwork } from '../model/network.js'
+
+import { checkEngineNetwork, defaultNetwork } from '../model/network.js'
 import { askModel } from './check-spec.js'
 import { definitionsOf, identityKeys, identityOf } from './definitions.js'
 import { namespaceLabel } from './deploy-plan.js'
 import { type Field, readFlag, readText, wrong } from './fields.js'
 import { knownAddressKeys, knownIpamKeys, knownNetworkKeys, knownNetworkUseKeys } from './keys.js'
+import type { StackNetwork } from './loaded-stack.js'
 import { type Findings, noFindings, refuse, report } from './notes.js'
 import { asField, defined, listOf, mapOf, type Reader, readLabels, readScalar, recordOf, unlessEmpty } from './readers.js'
 import { isNothing } from './source.js'
 import type { Source } from './source-tree.js'
-
-/** A network that the stack defines. A deploy creates it if it does not exist. */
-export interface StackNetwork {
-  /** Its name in the cluster. */
-  readonly name: string
-  readonly labels: Readonly<Record<string, string>>
-  /** Its settings in each node's container engine. */
-  readonly engine?: EngineNetwork
-}
 
 /** Maps a name in the file to the name in the cluster. `brought` is undefined for an external network. */
 export type StackNetworks = ReadonlyMap<string, { readonly name: string; readonly brought: StackNetwork | undefined }>

@@ -1,5 +1,5 @@
 /** The public types of `doctor`. */
-import type { HostProblem } from '../drivers/engine-store.js'
+import type { HostProblem } from '../model/host-problem.js'
 import type { Call } from './call.js'
 
 export interface DoctorOptions extends Call {

@@ -1,8 +1,8 @@
 /** Images, builds and registries. See docs/guides/images.md. */
 
 import * as v from 'valibot'
-import type { BuildOutput, BuildSettings } from '../drivers/engine-store.js'
 import type { Credentials } from '../model/image.js'
+import type { BuildOutput, BuildSettings } from '../model/image-build.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'

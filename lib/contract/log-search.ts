@@ -1,6 +1,7 @@
 /** Matches lines of logs, and bounds how many of them an answer holds. Nodes and the leader share it. Pure. */
-import type { UnitLogLine } from '../drivers/driver.js'
+
 import { jsonLine, jsonText, mayShow, piecesMax, plainText, TraceFinder } from '../model/log-text.js'
+import type { UnitLogLine } from '../model/task-io.js'
 import type { LogRequest } from './logs.js'
 
 export interface LogLimit {

@@ -2,8 +2,8 @@
 
 import * as v from 'valibot'
 import { isSkeinError } from '../base/errors.js'
-import type { LogOptions } from '../drivers/driver.js'
 import { LogPosition } from '../model/log-position.js'
+import type { LogOptions } from '../model/task-io.js'
 import type { Checked } from './define.js'
 import { returns, verb } from './define.js'
 import { count, ref } from './schemas.js'

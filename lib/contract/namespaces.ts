@@ -1,7 +1,7 @@
 /** Namespaces: one for each team. */
 
 import * as v from 'valibot'
-import type { BuildSettings } from '../drivers/engine-store.js'
+import type { BuildSettings } from '../model/image-build.js'
 import type { NamespaceSettings, SettingsChange } from '../model/namespace-settings.js'
 import type { Quota, QuotaUse } from '../model/quota.js'
 import type { ServiceSpec } from '../model/service.js'

@@ -1,9 +1,9 @@
 /** Nodes: their states, availability, labels and roles. */
 
 import * as v from 'valibot'
-import type { HostProblem } from '../drivers/engine-store.js'
 import type { ClosedPort } from '../model/closed-port.js'
 import type { DialReport } from '../model/dials.js'
+import type { HostProblem } from '../model/host-problem.js'
 import type { Availability, NodeDescription, NodeRole, NodeState } from '../model/node.js'
 import type { DrainedService } from '../model/service-plan.js'
 import type { Call, WaitingCall } from './call.js'

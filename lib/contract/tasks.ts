@@ -1,8 +1,8 @@
 /** Tasks: their states, the reasons for them, and commands that run inside them. */
 
 import * as v from 'valibot'
-import type { ExecOptions, TerminalSize, UnitStats } from '../drivers/driver.js'
 import type { DesiredState, TaskState } from '../model/task.js'
+import type { ExecOptions, TerminalSize, UnitStats } from '../model/task-io.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { LogLine, LogSearchOptions } from './logs.js'

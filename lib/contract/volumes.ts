@@ -1,9 +1,9 @@
 /** Volumes, and the nodes that hold their data. */
 
 import * as v from 'valibot'
-import type { Admission } from '../drivers/engine-store.js'
 import { reportedPathsMax } from '../model/files.js'
 import type { ServiceSpec } from '../model/service.js'
+import type { Admission } from '../model/volume.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { List } from './objects.js'

@@ -1,7 +1,10 @@
 /** What the leader may ask of the images and volumes in a node's container engine. */
 
+import type { HostProblem } from '../model/host-problem.js'
 import type { Credentials } from '../model/image.js'
+import type { BuildOutput, BuildSettings, SavedBuild } from '../model/image-build.js'
 import type { Scoped } from '../model/scope.js'
+import type { Admission } from '../model/volume.js'
 import type { DataCalls, DataHost } from './engine-data.js'
 import type { DiskCalls } from './engine-disk.js'
 import type { TaskBlobs } from './task-blobs.js'
@@ -44,67 +47,6 @@ export interface SlotVolume {
   readonly slot: number
   /** The image's VOLUME. Nodes below level 6 do not say it. */
   readonly path?: string
-}
-
-/** The leader's answer to a task that is about to mount data. */
-export type Admission =
-  | { readonly type: 'wait' }
-  /** `existing`: the paths that have data, and that the engine must not create again. */
-  | { readonly type: 'go'; readonly existing: readonly string[]; readonly isGlobal: boolean }
-
-/** The settings of a build, as `docker build` has them. */
-export interface BuildSettings {
-  /** The name and tag of the result. */
-  readonly image: string
-  /** The Dockerfile's path, relative to the context. Default `Dockerfile`. */
-  readonly dockerfile?: string | undefined
-  /** Values for the Dockerfile's `ARG` lines. */
-  readonly args?: Readonly<Record<string, string>> | undefined
-  /** Labels for the image. */
-  readonly labels?: Readonly<Record<string, string>> | undefined
-  /** The stage to build. Default: the last stage. */
-  readonly target?: string | undefined
-  /** The network of `RUN` commands, such as `host` or `none`. */
-  readonly network?: string | undefined
-  /** Such as `linux/arm64`. Default: that of the building node. */
-  readonly platform?: string | undefined
-  /** Runs every step again instead of using cached layers. */
-  readonly noCache?: boolean | undefined
-  /** Pull the base images even if the engine has them. */
-  readonly pull?: boolean | undefined
-}
-
-export interface BuildOutput {
-  readonly lines: readonly string[]
-  /** The position from which to read on. */
-  readonly next: number
-  /** Set once the build has ended. A pushed image has a digest. */
-  readonly end?: { readonly digest?: string; readonly failure?: string; readonly saved?: SavedBuild }
-}
-
-/** A built image that waits on its node to be sent as blobs. */
-export interface SavedBuild {
-  /** That of the configuration. */
-  readonly digest: string
-  readonly blobs: readonly { readonly digest: string; readonly sizeBytes: number }[]
-}
-
-/** Something on a host that keeps containers from working. */
-export interface HostProblem {
-  /** The check that failed. */
-  readonly check: 'rights' | 'firewall' | 'names'
-  /** What is wrong, for a person to read. */
-  readonly text: string
-  /** The line to add, or the command to run. */
-  readonly remedy: string
-}
-
-/** Begins the text of a check that could not be made. */
-export const uncheckedWords = 'not checked: '
-
-/** The report of a host that could not be asked. */
-export function uncheckedHost(why: string, remedy: string): readonly HostProblem[] {
-  return (['rights', 'firewall', 'names'] as const).map((check) => ({ check, text: uncheckedWords + why, remedy }))
 }
 
 /** method → [parameters, result]. */

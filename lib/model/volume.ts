@@ -203,3 +203,9 @@ export function shellName(binding: string): string {
 function fillForSlot(text: string, spec: ResolvedServiceSpec, service: string, slot: number): string {
   return fillTemplates(text, { 'Service.ID': service, 'Service.Name': spec.name, 'Task.Slot': String(slot) })
 }
+
+/** The leader's answer to a task that is about to mount data. */
+export type Admission =
+  | { readonly type: 'wait' }
+  /** `existing`: the paths that have data, and that the engine must not create again. */
+  | { readonly type: 'go'; readonly existing: readonly string[]; readonly isGlobal: boolean }

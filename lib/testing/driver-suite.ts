@@ -1,7 +1,8 @@
-import type { Assigned, LogOptions, RuntimeDriver, Unit, UnitLogLine } from '../drivers/driver.js'
+import type { Assigned, RuntimeDriver, Unit } from '../drivers/driver.js'
 import { type DriverAbility, driverAbilities } from '../model/driver-abilities.js'
 import type { Mount } from '../model/mount.js'
 import { hasOwnAddress } from '../model/port.js'
+import type { LogOptions, UnitLogLine } from '../model/task-io.js'
 import { plainTask } from './plain-task.js'
 
 /** The part of a test framework that the suites need. tap's `t` fits without an adapter. */

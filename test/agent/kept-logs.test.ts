@@ -14,8 +14,8 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { BoundedLines, searchLimit } from '../../lib/contract/log-search.js'
 import type { LogRequest, NodeLine } from '../../lib/contract/logs.js'
 import type { AssignedTask } from '../../lib/contract/peers/session.js'
-import type { UnitLogLine } from '../../lib/drivers/driver.js'
 import { recordsOf } from '../../lib/drivers/log-book.js'
+import type { UnitLogLine } from '../../lib/model/task-io.js'
 
 const [web, api] = ['web000000000', 'api000000000']
 const mib = 1024 ** 2

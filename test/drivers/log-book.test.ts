@@ -2,9 +2,9 @@ import { appendFileSync, mkdirSync, readdirSync, rmdirSync, statSync, writeFileS
 import { join } from 'node:path'
 import fc from 'fast-check'
 import t from 'tap'
-import type { LogOptions, UnitLogLine } from '../../lib/drivers/driver.js'
 import { LineSplitter, lineBytesMax } from '../../lib/drivers/line-splitter.js'
 import { LogBook } from '../../lib/drivers/log-book.js'
+import type { LogOptions, UnitLogLine } from '../../lib/model/task-io.js'
 
 const bytes = (text: string): Uint8Array => Buffer.from(text)
 /** A whole line as `LineSplitter` returns it. */

@@ -14,9 +14,9 @@ import {
   textTest,
 } from '../../contract/log-search.js'
 import type { LogRequest, NodeLine } from '../../contract/logs.js'
-import type { UnitLogLine } from '../../drivers/driver.js'
 import { decodeLines, isNotice, missingText } from '../../drivers/log-book.js'
 import { parseTaskId } from '../../model/task.js'
+import type { UnitLogLine } from '../../model/task-io.js'
 import type { LogArchive } from './archive.js'
 import type { LogCollector } from './collector.js'
 import { type Extent, extentsOf, type LineSource, linesAfter } from './unkept-lines.js'

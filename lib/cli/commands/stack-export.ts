@@ -3,7 +3,7 @@
 import { relative } from 'node:path'
 import { SkeinError } from '../../base/errors.js'
 import { firstNames, namesUsed, withGenerations } from '../../compose/generations.js'
-import type { StackNetwork } from '../../compose/networks.js'
+import type { StackNetwork } from '../../compose/loaded-stack.js'
 import type { ExportInput, ExportNote, LocalPath, PayloadOrigin } from '../../kubernetes/index.js'
 import { hiddenValue } from '../../model/hidden.js'
 import { isOneOff } from '../../model/one-off.js'

@@ -2,8 +2,8 @@
 
 import type { Finding } from '../../contract/doctor.js'
 import type { HostReport } from '../../contract/nodes.js'
-import { uncheckedWords } from '../../drivers/engine-store.js'
 import { listOf } from '../../model/host-measures.js'
+import { uncheckedWords } from '../../model/host-problem.js'
 
 const fine = {
   rights: 'the engine, names and port 80 may be used',

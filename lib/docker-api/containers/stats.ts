@@ -2,7 +2,7 @@
 import { isSkeinError } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
 import { pause } from '../../base/pause.js'
-import type { UnitStats } from '../../drivers/driver.js'
+import type { UnitStats } from '../../model/task-io.js'
 import { type ApiWorld, json, type Route, route, stream } from '../route.js'
 import type { ContainerFinder } from './finder.js'
 import type { Container } from './identity.js'

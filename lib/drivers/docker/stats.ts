@@ -1,6 +1,8 @@
 /** Converts the engine's statistics. Pure. Source: Docker Engine API, ContainerStats. */
+
+import type { UnitStats } from '../../model/task-io.js'
 import { known } from '../../model/usage.js'
-import type { UnitStats, UnitUsage } from '../driver.js'
+import type { UnitUsage } from '../driver.js'
 
 interface CpuSample {
   readonly cpu_usage?: { readonly total_usage?: number }

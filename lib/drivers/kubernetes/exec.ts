@@ -2,7 +2,7 @@
 import type { WebSocket } from 'ws'
 import { whenAborted } from '../../base/abort.js'
 import { deferred } from '../../base/deferred.js'
-import type { ExecOptions, TerminalSize } from '../driver.js'
+import type { ExecOptions, TerminalSize } from '../../model/task-io.js'
 import type { Api } from './api.js'
 
 export interface Container {

@@ -6,7 +6,7 @@ import type { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { abortable } from '../../base/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
-import type { ExecOptions, TerminalSize } from '../driver.js'
+import type { ExecOptions, TerminalSize } from '../../model/task-io.js'
 import { withoutCapabilities } from './drop-capabilities.js'
 import { offersTerminals, onTerminal, resizerOf } from './terminal.js'
 

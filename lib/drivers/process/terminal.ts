@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { commandText } from '../../base/command-text.js'
-import type { TerminalSize } from '../driver.js'
+import type { TerminalSize } from '../../model/task-io.js'
 
 const script = '/usr/bin/script'
 

@@ -1,6 +1,6 @@
 /** Resolves a name in the built-in registry, which comes before every engine and outside registry. */
 
-import type { SavedBuild } from '../../drivers/engine-store.js'
+import type { SavedBuild } from '../../model/image-build.js'
 import type { Node } from '../../model/node.js'
 import type { TaskTemplate } from '../../model/service.js'
 import { refusePlatform, tagName } from '../../model/stored-image.js'

@@ -1,12 +1,12 @@
 /** Answers a node that is about to create a container: the leader compares the task's bindings with what the engines have. */
 
-import type { Admission } from '../../drivers/engine-store.js'
 import { meetsConstraints } from '../../model/constraints.js'
 import { levelOf } from '../../model/level.js'
 import { inNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import { isOneOff } from '../../model/one-off.js'
 import { isTerminal, type Task } from '../../model/task.js'
+import type { Admission } from '../../model/volume.js'
 import {
   dataWaitWords,
   dataWords,

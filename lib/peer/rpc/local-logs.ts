@@ -2,8 +2,8 @@ import type { Agent } from '../../agent/index.js'
 import { SkeinError } from '../../base/errors.js'
 import { BoundedLines, isSearch, matching, searchLimit } from '../../contract/log-search.js'
 import type { LogRequest, NodeLine } from '../../contract/logs.js'
-import type { LogOptions, UnitLogLine } from '../../drivers/driver.js'
 import type { Ingress } from '../../ingress/index.js'
+import type { LogOptions, UnitLogLine } from '../../model/task-io.js'
 
 /**
  * Streams the log of a local task for a manager.

@@ -1,9 +1,10 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import type { Assigned, LogOptions, RuntimeDriver, Unit, UnitLogLine } from '../../../lib/drivers/driver.js'
+import type { Assigned, RuntimeDriver, Unit } from '../../../lib/drivers/driver.js'
 import { processDriver } from '../../../lib/drivers/index.js'
 import { GroupWatch, isRunning, startTimeOf } from '../../../lib/drivers/process/proc-table.js'
+import type { LogOptions, UnitLogLine } from '../../../lib/model/task-io.js'
 import { type DriverCommands, testDriver } from '../../../lib/testing/driver-suite.js'
 import { assigned as task } from '../task.js'
 

@@ -4,8 +4,8 @@
  */
 import { type BaseImage, expandArgs, type Instruction, readInstructions } from '../../../model/dockerfile.js'
 import { readImage } from '../../../model/image.js'
+import type { BuildSettings } from '../../../model/image-build.js'
 import { type Scoped, scopedImage } from '../../../model/scope.js'
-import type { BuildSettings } from '../../engine-store.js'
 import { platformOf } from './choose-builder.js'
 
 export interface ConfinedDockerfile {

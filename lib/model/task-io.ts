@@ -1,0 +1,74 @@
+/** A running task's output, commands and statistics, as drivers give them and clients get them. */
+
+export interface TerminalSize {
+  /** The width in characters. */
+  readonly columns: number
+  /** The height in lines. */
+  readonly rows: number
+}
+
+export interface ExecOptions {
+  /** Aborts when the caller no longer waits for the command. */
+  readonly signal: AbortSignal
+  /** The command is a health probe, which must not outlive an abort. */
+  readonly isProbe?: boolean | undefined
+  /**
+   * Takes what keeps the command from its task, and undefined once the command has reached it. A probe that fails or times out
+   * in between has no result.
+   */
+  readonly onDelay?: ((reason: string | undefined) => void) | undefined
+  /** Receives the output. If it returns a promise, the driver waits for it before reading more. */
+  readonly onOutput?: ((stream: 'stdout' | 'stderr', data: Uint8Array) => unknown) | undefined
+  /** Bytes for standard input, and new sizes of the terminal. Default: no input. */
+  readonly input?: AsyncIterable<Uint8Array | TerminalSize> | undefined
+  /** Runs the command on a terminal of this size. All output then counts as stdout. */
+  readonly terminal?: TerminalSize | undefined
+  /** Variables for the command, which win over those of the task. */
+  readonly env?: Readonly<Record<string, string>> | undefined
+  /** An absolute directory in which the command starts. Default: that of the task. */
+  readonly workingDir?: string | undefined
+  /** For a container: `name`, `uid` or `uid:gid`. Default: the container's user. */
+  readonly user?: string | undefined
+}
+
+export interface UnitStats {
+  /** Processor use over about a second; 1 is one core. */
+  readonly cpus: number
+  /** Without file cache that the kernel can reclaim. */
+  readonly memoryBytes: number
+  readonly memoryLimitBytes: number
+  /** The number of processes and threads. */
+  readonly pids: number
+  /** Network traffic since the task started. Absent for a process. */
+  readonly receivedBytes?: number
+  readonly sentBytes?: number
+  /** Disk traffic since the task started. Absent for a process if the kernel does not count it. */
+  readonly readBytes?: number
+  readonly writtenBytes?: number
+}
+
+export interface LogOptions {
+  /** Keep yielding new lines until the unit ends. Default false. */
+  readonly follow?: boolean | undefined
+  /** The number of most recent lines to return. Default all. */
+  readonly tail?: number | undefined
+  /** Leaves out older lines. */
+  readonly since?: Date | undefined
+  /** Default: both. */
+  readonly streams?: readonly ('stdout' | 'stderr')[] | undefined
+  /** Stops the reading. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface UnitLogLine {
+  /** The stream to which the task wrote. */
+  readonly stream: 'stdout' | 'stderr'
+  /** When the line was written. */
+  readonly at: Date
+  /** Without its newline. */
+  readonly text: string
+  /** The raw line. Present only if it is not valid UTF-8; `text` then has U+FFFD in place of the invalid bytes. */
+  readonly bytes?: Uint8Array
+  /** The line is longer than 16 KiB and continues in the next entry of the same stream. */
+  readonly continues?: true
+}
