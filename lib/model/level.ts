@@ -23,6 +23,11 @@ export function softwareOf({ description }: Pick<Node, 'description'>): Software
   return description === undefined ? undefined : (description.software ?? firstSoftware)
 }
 
+/** The level that a node's release understands, or `assumed` if the node has not registered yet. */
+export function nodeLevelOf(node: Pick<Node, 'description'>, assumed = 1): number {
+  return softwareOf(node)?.level ?? assumed
+}
+
 /** The record has no `level` field until the level first rises. */
 export function levelOf(cluster: Pick<Cluster, 'level'> | undefined): number {
   return cluster?.level ?? 1
@@ -54,7 +59,7 @@ export function findLevel(cluster: Pick<Cluster, 'level'> | undefined, nodes: It
     if (node.role !== 'manager' && node.becoming !== 'manager') continue
     const software = softwareOf(node)
     const held = Number(node.labels[holdLabel] ?? Number.POSITIVE_INFINITY)
-    const understood = software?.level ?? 1
+    const understood = nodeLevelOf(node)
     highest = Math.min(highest, understood, Number.isNaN(held) ? now : held)
     const why = software === undefined ? 'unknown' : understood <= now ? 'older' : held <= now ? 'held' : undefined
     if (why !== undefined && now < releaseLevel) because.push({ name: node.name, why, version: software?.version })

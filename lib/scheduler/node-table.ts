@@ -2,7 +2,7 @@
 
 import { type Attribute, attributeOf, meets, readConstraints } from '../model/constraints.js'
 import { amountOf, type GenericNeeds, ofKind } from '../model/generic.js'
-import { softwareOf } from '../model/level.js'
+import { nodeLevelOf } from '../model/level.js'
 import { namespaceOf } from '../model/namespace.js'
 import type { Node } from '../model/node.js'
 import { claimsOfTask, collide, type PortClaim } from '../model/port.js'
@@ -211,7 +211,7 @@ export class NodeTable {
     const level = levelOfTask(this.#cluster, task)
     let mask = this.#levelMasks.get(level)
     if (mask === undefined) {
-      mask = Uint8Array.from(this.nodes, (node) => ((softwareOf(node)?.level ?? 1) >= level ? 1 : 0))
+      mask = Uint8Array.from(this.nodes, (node) => (nodeLevelOf(node) >= level ? 1 : 0))
       this.#levelMasks.set(level, mask)
     }
     return mask

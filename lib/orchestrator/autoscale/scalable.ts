@@ -3,7 +3,7 @@
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { leastAwake, type ScalingObstacle } from '../../model/autoscale.js'
 import { keyIn } from '../../model/lease.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import { hasEnded, isProven, lastGood } from '../../model/rollout.js'
 import type { Service } from '../../model/service.js'
@@ -96,7 +96,7 @@ function backlogIn({ queues }: View, key: string, nowMs: number): Backlog {
 /** The proxy of an earlier release would answer 503 for a sleeping service. */
 export function whyNoWaking(view: View): string | undefined {
   for (const node of view.nodes())
-    if (node.state !== 'down' && (softwareOf(node)?.level ?? 5) < 5)
+    if (node.state !== 'down' && nodeLevelOf(node, 5) < 5)
       return `node ${node.name} runs an earlier release, which wakes no service; upgrade it`
   return undefined
 }

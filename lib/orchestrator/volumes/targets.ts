@@ -2,7 +2,7 @@
 
 import { meetsConstraints } from '../../model/constraints.js'
 import { driverObstacle, engineDriverOf } from '../../model/driver-status.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import { addResources, fits, noResources } from '../../model/resources.js'
 import type { Task } from '../../model/task.js'
@@ -29,7 +29,7 @@ export function followersOf(view: View, names: readonly string[]): readonly Slot
 export function absenceOf(node: Node): string | undefined {
   if (node.state !== 'ready') return `${node.name} is ${node.state}`
   if (engineDriverOf(node) === undefined) return `${node.name} has no container engine`
-  return (softwareOf(node)?.level ?? 1) < marksLevel ? `${node.name} runs a release that cannot copy data; upgrade it` : undefined
+  return nodeLevelOf(node) < marksLevel ? `${node.name} runs a release that cannot copy data; upgrade it` : undefined
 }
 
 /** Why the tasks with this data could not run on the node. Its state does not count. */
