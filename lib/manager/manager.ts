@@ -2,69 +2,42 @@ import { type Deferred, deferred } from '../base/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { pause } from '../base/pause.js'
 import type { ManagerAddress, SessionApi } from '../contract/peers/session.js'
-import type { RouteCertificate } from '../contract/routes.js'
 import type { Status } from '../contract/status.js'
 import type { Why } from '../contract/tasks.js'
-import { Dispatcher } from '../dispatcher/index.js'
-import { type ClusterSettings, defaultClusterSettings } from '../model/cluster.js'
 import { levelOf } from '../model/level.js'
 import type { NodeRole } from '../model/node.js'
 import { isTerminal, type Task as TaskRecord } from '../model/task.js'
-import { isCurrent, parkedText, Reconciler, slotEnd } from '../orchestrator/index.js'
+import { isCurrent, parkedText, slotEnd } from '../orchestrator/index.js'
 import type { RaftRunner } from '../raft/runner/index.js'
 import { describeReason, summaryOf } from '../scheduler/index.js'
 import { type Identity, openSecret, sealSecret } from '../security/index.js'
 import type { Sealed } from '../store/backup-rule.js'
 import type { Store } from '../store/index.js'
-import { BlobKeeper } from './blobs/blob-keeper.js'
 import { ControlServer } from './control/control-server.js'
-import type { ControlWorld } from './control/world.js'
+import { writerOf } from './control/writer.js'
 import { Survey } from './dials/survey.js'
 import { Engines } from './engines/engines.js'
-import { AcmeKeeper } from './http/acme-keeper.js'
-import { CertificateWatch } from './http/certificate-watch.js'
+import type { Hooks } from './feature.js'
+import type { CompleteFeatures, FeatureWorld } from './feature-list.js'
 import { Proxies } from './http/proxies.js'
-import { type Judged, judgeRouteCertificates } from './http/route-certificates.js'
 import { admit, isOnRecord } from './joining/admit.js'
 import { foundingOps } from './joining/founding-ops.js'
 import { addressesFor, joinStringFor } from './joining/invite.js'
 import { JoinServer } from './joining/join-server.js'
 import { KeyLinks } from './joining/key-links.js'
-import { Autoscaler } from './keepers/autoscaler.js'
-import { CanaryWatch } from './keepers/canary-watch.js'
-import { DiskKeeper } from './keepers/disk-keeper.js'
-import { EphemeralKeeper } from './keepers/ephemeral-keeper.js'
-import { EventRecorder } from './keepers/event-recorder.js'
-import { ImageKeeper } from './keepers/image-keeper.js'
-import { KeyExpiry } from './keepers/key-expiry.js'
-import { KeyringKeeper } from './keepers/keyring-keeper.js'
 import { type Keeper, Leadership } from './keepers/leadership.js'
-import { LevelKeeper } from './keepers/level-keeper.js'
-import { PortWatch } from './keepers/port-watch.js'
-import { RootKeeper } from './keepers/root-keeper.js'
-import { ShortageKeeper } from './keepers/shortage-keeper.js'
-import { TransferKeeper } from './keepers/transfer-keeper.js'
-import { VolumeKeeper } from './keepers/volume-keeper.js'
-import { LeaseKeeper } from './leases/lease-keeper.js'
-import { MachineHub } from './machines/hub.js'
+import { LeaderTerm } from './leader-term.js'
 import { type DepartureWorld, giveUpVote, handOver, leaveForGood } from './members/departure.js'
 import { knownManagers } from './members/known-managers.js'
 import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
-import { type ReplaceWorld, replaceLost } from './members/replace-lost.js'
-import { RoleKeeper } from './members/role-keeper.js'
-import { VoterKeeper } from './members/voter-keeper.js'
+import { replaceLost } from './members/replace-lost.js'
 import { voterFloor } from './members/votes.js'
-import { PurgeKeeper } from './namespaces/purge-keeper.js'
 import type { Founding, ManagerOptions } from './options.js'
-import { Lookout } from './problems/lookout.js'
-import { QueueKeeper } from './queues/queue-keeper.js'
 import { FirstElection } from './replica/first-election.js'
 import { Mesh } from './replica/mesh.js'
 import type { RaftLinks } from './replica/raft-links.js'
 import { openReplica, type Replica } from './replica/replica.js'
 import { secretOpener } from './replica/secret-opener.js'
-import { Restarts } from './usage/restarts.js'
-import { UsageWatch } from './usage/usage-watch.js'
 
 /** How many election timeouts a call waits for a leader. This allows for one or two split votes. */
 const leaderWaitElections = 5
@@ -75,33 +48,28 @@ const foundAgainMs = 500
 /** The deadline for catching up during a join. It is shorter than the time that joining nodes and clients wait. */
 const confirmMs = 2_000
 
+type FeaturesOf<Offers extends Hooks> = (world: FeatureWorld) => CompleteFeatures<Offers>
+
 /** A manager always runs Raft and the replicated tables. It runs the keepers only while it leads. */
-export class Manager {
+export class Manager<Offers extends Hooks = Hooks> {
   readonly control: ControlServer
   readonly store: Store
   readonly raft: RaftRunner
   readonly links: RaftLinks
-  readonly machines: MachineHub
   readonly keyLinks: KeyLinks
-  readonly usage: UsageWatch
   readonly survey: Survey
-  readonly restarts = new Restarts()
+  /** What the features offer to the peer. */
+  readonly offers: Offers
   readonly #o: ManagerOptions
   readonly #leadership: Leadership
   readonly #join: JoinServer
   readonly #mesh: Mesh
-  readonly #engines: Engines
-  readonly #proxies: Proxies
   readonly #firstElection: FirstElection
-  readonly #lookout: Lookout
-  #acme: AcmeKeeper | undefined
+  readonly #world: FeatureWorld
+  readonly #features: CompleteFeatures<Offers>
   #founding: Founding | undefined
-  #dispatcher: Dispatcher | undefined
-  #reconciler: Reconciler | undefined
-  #canaries: CanaryWatch | undefined
-  #blobKeeper: BlobKeeper | undefined
-  #leaseKeeper: LeaseKeeper | undefined
-  #queueKeeper: QueueKeeper | undefined
+  /** The last term in which this manager led. */
+  #led: LeaderTerm | undefined
   /** Aborts when this manager's leadership ends. Dependants, such as local sessions, then look for the next leader. */
   #term = new AbortController()
   #changed: Deferred<void> = deferred()
@@ -116,7 +84,7 @@ export class Manager {
   #undo: (() => void)[] = []
   #stopLearning: () => void = () => undefined
 
-  private constructor(options: ManagerOptions, { store, raft, links }: Replica) {
+  private constructor(options: ManagerOptions, { store, raft, links }: Replica, featuresOf: FeaturesOf<Offers>) {
     this.#o = options
     this.store = store
     this.raft = raft
@@ -131,9 +99,6 @@ export class Manager {
     this.#mesh = new Mesh({ node, clock, pool, links, view: () => store.view(), known })
     const { tickMs } = options
     this.#firstElection = new FirstElection({ clock, tickMs, raft, reachable: () => this.#reachable() })
-    this.#engines = new Engines(() => store.view(), clock, options.sendToEngine)
-    this.#proxies = new Proxies(() => store.view(), clock, options.askProxy)
-    this.usage = new UsageWatch({ ...options, view: () => store.view() })
     this.survey = new Survey({
       ...options,
       store,
@@ -141,23 +106,13 @@ export class Manager {
       voters: () => this.voters(),
       answering: () => this.voters([...this.#reachable()]),
     })
-    this.machines = new MachineHub({
-      ...options,
-      store,
-      raft,
-      managers: () => this.managers().map((each) => each.node),
-      leading: () => this.leading,
-      leaderNode: () => this.leaderNode(),
-      term: () => this.term,
-    })
-    this.control = new ControlServer(this.#controlWorld())
-    const voters = () => ({ all: raft.status().conf.voters, answering: this.#reachable() })
-    const { cluster, storage, membership } = options
-    const routeCertificates = () => this.#judgeCertificates()
-    this.#lookout = new Lookout({ ...this.#controlWorld(), routeCertificates, cluster, storage, membership, voters })
-    this.observeLeader((leader) => this.#lookout.desk.leaderIs(leader))
+    this.#world = this.#newWorld()
+    this.#features = featuresOf(this.#world)
+    this.offers = this.#features.offers
+    this.control = new ControlServer(this.#world, this.#features.handlers)
     const open = (anchor: Sealed): Uint8Array => openSecret(anchor, options)
     this.keyLinks = new KeyLinks({ clock, pool, control: this.control, view: () => store.view(), open })
+    const isLinked = (id: string): boolean => id === node || pool.link(id) !== undefined
     this.#join = new JoinServer({
       store,
       random: options.random,
@@ -166,13 +121,13 @@ export class Manager {
       managers: () => this.managers(),
       confirm: () => this.confirm(confirmMs),
       raftIdTaken: (id) => this.raft.status().conf.voters.includes(id) || links.nodeOf(id) !== undefined,
-      replaceLost: (request) => replaceLost(this.#replaceWorld(), request),
+      replaceLost: (request) => replaceLost({ ...this.#world, isLinked }, request),
     })
   }
 
   /** @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE */
-  static async open(options: ManagerOptions): Promise<Manager> {
-    return new Manager(options, await openReplica(options))
+  static async open<Offers extends Hooks>(options: ManagerOptions, featuresOf: FeaturesOf<Offers>): Promise<Manager<Offers>> {
+    return new Manager(options, await openReplica(options), featuresOf)
   }
 
   /** Starts Raft and the links to the other managers. Does not wait for an election. */
@@ -184,7 +139,6 @@ export class Manager {
       if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#mesh.learn()
     })
     this.#undo.push(
-      this.store.onChange((changes) => this.restarts.apply(this.store.view(), changes)),
       this.store.onChange((changes) => {
         for (const change of changes) if (change.kind === 'node' && change.type === 'removed') this.#dead.delete(change.was.id)
       }),
@@ -196,14 +150,14 @@ export class Manager {
       this.#o.pool.observe((event) => {
         if (event.type === 'up') {
           this.#dead.delete(event.node)
-          this.#dispatcher?.linkUp(event.node)
+          this.#led?.dispatcher.linkUp(event.node)
           if (this.leading) void this.#join.seen(event.identity)
         }
         if (event.type === 'down' || event.type === 'missed') {
           if (event.evidence === 'refused' || event.evidence === 'reset') this.#dead.add(event.node)
           const raftId = this.store.view().node(event.node)?.raftId
           if (raftId !== undefined) this.raft.reportUnreachable(raftId, event.evidence === 'refused' ? 'dead' : 'lost')
-          this.#dispatcher?.linkDown(event.node, event.evidence)
+          this.#led?.dispatcher.linkDown(event.node, event.evidence)
         }
         this.#notifyChange()
       }),
@@ -217,10 +171,9 @@ export class Manager {
         this.#failed.resolve(error)
       })
     }
-    this.usage.start()
+    for (const feature of this.#features.all) feature.start?.()
     this.survey.start()
     this.raft.start()
-    this.#lookout.start()
     this.#firstElection.look()
   }
 
@@ -236,11 +189,9 @@ export class Manager {
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
     for (const undo of this.#undo.splice(0)) undo()
     this.#firstElection.stop()
-    this.machines.stop()
-    this.usage.stop()
     this.survey.stop()
     this.control.audit.stop()
-    await this.#lookout.stop()
+    await Promise.all(this.#features.all.map((feature) => feature.stop?.()))
     await this.#endLeadership()
     const world = this.#departureWorld()
     if (next === 'never') await leaveForGood(world)
@@ -320,7 +271,7 @@ export class Manager {
 
   /** The dispatcher while this manager leads. @throws {SkeinError} ERR_SKEIN_NOT_LEADER with the leader's address */
   sessions(): SessionApi {
-    if (this.leading && this.#dispatcher !== undefined) return this.#dispatcher
+    if (this.leading && this.#led !== undefined) return this.#led.dispatcher
     throw this.#notLeader()
   }
 
@@ -483,94 +434,20 @@ export class Manager {
   }
 
   #keepers(term: number): readonly Keeper[] {
-    const { clock, random, logger, tickMs, electionTicks, votersWanted } = this.#o
-    const dispatcher = new Dispatcher({
-      store: this.store,
-      clock,
-      random,
-      settings: () => this.#settings(),
-      managers: () => this.managers(),
-      membership: this.#o.membership,
-      rows: this.#o.rows,
-      watchEndpoints: this.#o.watchEndpoints,
-      openSecret: secretOpener(this.store, this.#o),
-      dial: (address) => (this.survey.isClosed(address) ? Promise.resolve('silent') : this.#o.dial(address)),
-      confirm: () => this.#confirm(term),
-    })
-    const canaries = new CanaryWatch({ store: this.store, clock, proxies: this.#proxies })
-    const reconciler = new Reconciler({
-      view: () => this.store.view(),
-      time: this.store.time,
-      onChange: (listener) => this.#onPlannedChange(listener, canaries),
-      traffic: canaries.trafficOf,
-      submit: (ops) => this.store.submit(ops, { by: 'leader' }),
-      clock,
-      silence: Object.assign((node: string) => dispatcher.silentMs(node), {
-        isUnheard: (node: string) => dispatcher.isUnheard(node),
-      }),
-      caughtUp: () => this.store.barrier(),
-      logger: (message) => logger.warn({}, message),
-    })
-    this.#dispatcher = dispatcher
-    this.#reconciler = reconciler
-    this.#canaries = canaries
-    this.#leaseKeeper = new LeaseKeeper({ store: this.store, clock, dial: this.#o.dial, confirm: () => this.#confirm(term) })
-    this.#queueKeeper = new QueueKeeper({ store: this.store, clock, logger })
-    this.#blobKeeper = new BlobKeeper({ ...this.#controlWorld(), confirm: () => this.#confirm(term) })
-    const roles = new RoleKeeper({
-      clock,
-      store: this.store,
-      raft: this.raft,
-      votes: votersWanted === undefined ? 'all' : 'chosen',
-      voters: new VoterKeeper({
-        clock,
-        store: this.store,
-        raft: this.raft,
-        votersWanted,
-        electionMs: tickMs * electionTicks,
+    this.#led = new LeaderTerm(
+      {
+        ...this.#world,
+        options: this.#o,
+        join: this.#join,
+        dead: this.#dead,
+        knownManagers: () => this.managers(),
         floor: () => this.#floor(),
-      }),
-      log: (words, detail) => logger.debug(detail, words),
-    })
-    return [
-      { name: 'dispatcher', start: () => this.#startDispatcher(dispatcher), stop: () => dispatcher.stop() },
-      { name: 'reconciler', start: () => this.#startReconciler(reconciler), stop: () => reconciler.stop() },
-      roles,
-      canaries,
-      new PortWatch({ store: this.store, clock, logger, proxies: this.#proxies }),
-      new Autoscaler({ store: this.store, clock, logger, proxies: this.#proxies, usage: this.usage }),
-      new KeyExpiry({ store: this.store, clock, logger }),
-      new EventRecorder({ store: this.store, clock, logger, node: this.node, term, agentLogs: this.#controlWorld().agentLogs }),
-      new ShortageKeeper({ store: this.store, clock, logger, reconciler }),
-      new LevelKeeper({ store: this.store, clock, logger, expect: this.#o.expect }),
-      new ImageKeeper(this.store, clock, this.#engines),
-      this.#blobKeeper,
-      ...this.#newCertificateKeepers(),
-      new VolumeKeeper(this.store, clock, this.#engines),
-      new DiskKeeper({ store: this.store, clock, logger, engines: this.#engines }),
-      new TransferKeeper({ store: this.store, clock, logger, engines: this.#engines, askTask: this.#o.askTask }),
-      new PurgeKeeper({ store: this.store, control: this.control, engines: this.#engines, clock, logger }),
-      new RootKeeper(this.store, this.#join, logger),
-      new KeyringKeeper({ store: this.store, desk: this.#join, clock, logger }),
-      new EphemeralKeeper({ store: this.store, clock, logger, silence: (node) => dispatcher.silentMs(node) }),
-      this.#leaseKeeper,
-      this.#queueKeeper,
-      { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() },
-    ]
-  }
-
-  /** Follows everything that planners read. Key writes are no part of that, and may happen a thousand times a second. */
-  #onPlannedChange(listener: () => void, canaries: CanaryWatch): () => void {
-    const undo = [
-      this.store.onChange((changes) => {
-        if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
-      }),
-      this.store.onWrite(['stackFence', 'transfer', 'spare', 'volume'], listener),
-      canaries.onChange(listener),
-    ]
-    return () => {
-      for (const each of undo) each()
-    }
+        confirm: () => this.#confirm(term),
+        fail: this.#failed.resolve,
+      },
+      term,
+    )
+    return [...this.#led.keepers(), { name: 'notify', start: () => this.#notifyChange(), stop: async () => this.#notifyChange() }]
   }
 
   /** Resolves once a majority has confirmed, after this call, that this manager still leads in `term`. */
@@ -578,25 +455,6 @@ export class Manager {
     // Renewals and heartbeats depend on this read, so an app's reads must not crowd it out.
     await this.raft.read({ isUrgent: true })
     if (this.#leadership.term !== term) throw this.#notLeader()
-  }
-
-  #startDispatcher(dispatcher: Dispatcher): void {
-    dispatcher.start()
-    for (const { identity } of this.#o.pool.links) void this.#join.seen(identity)
-    // The evidence may be old. Report it as a reset, so that the dispatcher checks the node again.
-    for (const node of this.#dead) dispatcher.linkDown(node, 'reset')
-  }
-
-  /** If a planner throws, that is a bug. The peer stops with the error, and another manager takes over. */
-  #startReconciler(reconciler: Reconciler): void {
-    reconciler.start()
-    void reconciler.ended.then((error) => {
-      if (error !== undefined) this.#failed.resolve(error)
-    })
-  }
-
-  #settings(): ClusterSettings {
-    return this.store.view().cluster?.settings ?? defaultClusterSettings
   }
 
   #notifyLeader(leader: string | undefined, term: number): void {
@@ -611,87 +469,37 @@ export class Manager {
   }
 
   #departureWorld(): DepartureWorld {
-    const { node, clock, random, logger, pool, membership, forward } = this.#o
-    const { raft, links, store } = this
-    return { node, clock, random, logger, pool, membership, forward, raft, links, store, leaderNode: () => this.leaderNode() }
+    return { ...this.#world, links: this.links }
   }
 
-  #replaceWorld(): ReplaceWorld {
-    const { clock, logger, pool, node: self } = this.#o
+  #newWorld(): FeatureWorld {
+    const [o, { store, raft }] = [this.#o, this]
     return {
-      store: this.store,
-      clock,
-      logger,
-      term: () => this.term,
-      isLinked: (node) => node === self || pool.link(node) !== undefined,
-      checkRemovable: (node) => checkRemovable(node, this.#quorumView()),
-    }
-  }
-
-  #newCertificateKeepers(): readonly [CertificateWatch, AcmeKeeper] {
-    const [o, store] = [this.#o, this.store]
-    const seal = (id: string, data: Uint8Array): Uint8Array => sealSecret(id, data, o)
-    const watch = new CertificateWatch({ ...o, store, judge: () => this.#judgeCertificates() })
-    const failed = (): void => watch.lookSoon()
-    this.#acme = new AcmeKeeper({ ...o, store, proxies: this.#proxies, seal, open: secretOpener(store, o), failed })
-    return [watch, this.#acme]
-  }
-
-  routeCertificates(): readonly RouteCertificate[] {
-    return this.#judgeCertificates().map(({ changesAtMs: _, pem: _pem, ...certificate }) => certificate)
-  }
-
-  #judgeCertificates(): readonly Judged[] {
-    const world = { view: this.store.view(), wallMs: this.#o.clock.wallMs(), open: secretOpener(this.store, this.#o) }
-    return judgeRouteCertificates(world, (host) => (this.leading ? this.#acme?.failureOf(host) : undefined))
-  }
-
-  #controlWorld(): ControlWorld {
-    const o = this.#o
-    const manager = this
-    return {
-      clock: o.clock,
-      store: this.store,
-      logger: o.logger,
-      machineRouter: this.machines.router,
-      lookout: () => this.#lookout,
-      engines: this.#engines,
-      proxies: this.#proxies,
-      usage: this.usage,
+      ...o,
+      store,
+      raft,
+      writer: writerOf(store),
+      engines: new Engines(() => store.view(), o.clock, o.sendToEngine),
+      proxies: new Proxies(() => store.view(), o.clock, o.askProxy),
       survey: this.survey,
-      bulk: o.bulk,
-      askShelf: o.askShelf,
-      blobKeeper: () => {
-        if (this.leading && this.#blobKeeper !== undefined) return this.#blobKeeper
-        throw this.#notLeader()
-      },
-      acmeKeeper: () => (this.leading ? this.#acme : undefined),
-      routeCertificates: () => this.routeCertificates(),
+      features: () => this.#features,
+      control: () => this.control,
+      keepers: () => (this.leading ? this.#led?.group.healths() : undefined),
+      managers: () => this.managers().map((each) => each.node),
+      voters: () => ({ all: raft.status().conf.voters, answering: this.#reachable() }),
+      observeLeader: (listener) => this.observeLeader(listener),
+      readSecret: secretOpener(store, o),
+      notLeader: () => this.#notLeader(),
       leaderWaitMs: leaderWaitElections * o.electionTicks * o.tickMs,
       electionMs: o.electionTicks * o.tickMs,
-      dial: o.dial,
-      leaseKeeper: () => {
-        if (this.leading && this.#leaseKeeper !== undefined) return this.#leaseKeeper
-        throw this.#notLeader()
-      },
-      queueKeeper: () => {
-        if (this.leading && this.#queueKeeper !== undefined) return this.#queueKeeper
-        throw this.#notLeader()
-      },
       status: () => this.status(),
-      node: o.node,
       quorum: () => this.raft.quorum(),
       leading: () => this.leading,
       term: () => this.term,
       isStopped: () => this.#isStopped,
       leaderNode: () => this.leaderNode(),
-      get leader() {
-        return manager.leaderNode()
-      },
       leaderChange: (waitMs, signal) => this.waitForChange(waitMs, signal),
       linearizable: (deadlineMs) => this.raft.read({ deadlineMs }),
-      forward: (node, verb, params, head) => o.forward(node, verb, params, head),
-      forwardStream: (...request) => o.forwardStream(...request),
       invite: (role) => this.invite(role),
       managerAddresses: () => addressesFor(this.managers(), o.node),
       rotateToken: (role, requestId) => this.#join.rotateToken(role, requestId),
@@ -702,11 +510,8 @@ export class Manager {
       checkRemovable: (node) => checkRemovable(node, this.#quorumView()),
       checkDemotable: (node) => checkDemotable(node, this.#quorumView()),
       placement: (task) => this.#placement(task),
-      trafficOf: (service) => this.#canaries?.trafficOf(service),
-      turn: (task) => this.#reconciler?.why(task.handle)?.turn,
-      waitsFor: ({ handle }) => this.#reconciler?.waitsFor(handle),
-      endpoints: (service) => o.endpoints(service),
-      askTask: o.askTask,
+      turn: (task) => this.#led?.reconciler.why(task.handle)?.turn,
+      waitsFor: ({ handle }) => this.#led?.reconciler.waitsFor(handle),
       agentLogs: (node, task, request, signal) =>
         node === o.node ? o.localLogs(task, request, signal) : o.remoteLogs(node, task, request, signal),
       raftRole: (raftId) => {
@@ -715,9 +520,8 @@ export class Manager {
         if (conf.voters.includes(raftId)) return 'voter'
         return conf.learners.includes(raftId) ? 'learner' : undefined
       },
-      load: (node) => o.load(node),
       pendingWhy: (task) => {
-        const report = this.#reconciler?.why(task.handle)
+        const report = this.#led?.reconciler.why(task.handle)
         return report === undefined ? parkedText(this.store.view(), task) : summaryOf(report)
       },
       current: isCurrent,
@@ -729,7 +533,7 @@ export class Manager {
   }
 
   #placement(task: TaskRecord): Why['placement'] {
-    const report = this.#reconciler?.why(task.handle)
+    const report = this.#led?.reconciler.why(task.handle)
     if (report === undefined) return undefined
     return {
       evaluated: report.evaluated,

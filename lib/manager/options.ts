@@ -10,16 +10,13 @@ import type { AskProxy } from '../contract/peers/proxy.js'
 import type { ManagerAddress } from '../contract/peers/session.js'
 import type { Rows, TaskRow } from '../contract/peers/worker-rows.js'
 import type { DispatcherWorld, Membership } from '../dispatcher/index.js'
-import type { OwnMachines } from '../machines/index.js'
 import type { Access } from '../model/access.js'
-import type { AcmeOptions } from '../model/http-route.js'
 import type { Availability } from '../model/node.js'
 import type { LinkPool } from '../overlay/transport/index.js'
 import type { RaftRunnerOptions } from '../raft/runner/index.js'
 import type { Storage } from '../storage/index.js'
 import type { ControlWorld } from './control/world.js'
 import type { SendToEngine } from './engines/engines.js'
-import type { UsageSources } from './usage/usage-watch.js'
 
 /** The initial records of a new cluster, written by its first leader. All founders hold identical data. */
 export interface Founding {
@@ -40,8 +37,7 @@ export interface FoundingMember {
   readonly isEphemeral?: boolean
 }
 
-export interface ManagerOptions extends Pick<ControlWorld, 'askShelf' | 'bulk' | 'endpoints' | 'forward' | 'forwardStream'> {
-  readonly machines: Pick<OwnMachines, 'get' | 'named'>
+export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forward' | 'forwardStream'> {
   readonly node: string
   readonly cluster: string
   readonly raftId: number
@@ -72,18 +68,16 @@ export interface ManagerOptions extends Pick<ControlWorld, 'askShelf' | 'bulk' |
   /** The task states that workers gossip to all managers, in addition to their session reports. */
   readonly rows: Rows<TaskRow>
   readonly watchEndpoints?: Endpoints['watch']
-  readonly usage?: UsageSources
   /** A node's reported load. Undefined without a recent report. */
   load(node: string): NodeLoad | undefined
   /** Reads the logs of a task on this peer. */
   localLogs(task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
   /** Connects to an address and hangs up; never rejects. */
   readonly dial: NonNullable<DispatcherWorld['dial']>
-  /** Reads the logs of a task on another node. */
   readonly sendToEngine: SendToEngine
+  /** Reads the logs of a task on another node. */
   readonly remoteLogs: ControlWorld['agentLogs']
   readonly askDial: AskDial
   readonly askProxy: AskProxy
-  readonly acme: AcmeOptions | undefined
   readonly askTask?: ControlWorld['askTask']
 }

@@ -9,9 +9,10 @@ import type { AskDial } from '../contract/peers/dials.js'
 import type { TrustUpdate } from '../contract/peers/join.js'
 import type { AskShelf } from '../contract/peers/shelf.js'
 import type { AskTask } from '../contract/peers/task-access.js'
+import { type FullManager, managerFeatures } from '../features/manager-list.js'
 import type { Ingress } from '../ingress/index.js'
 import type { OwnMachines } from '../machines/index.js'
-import { Manager } from '../manager/index.js'
+import { Manager, type ManagerOptions } from '../manager/index.js'
 import type { UsageSources } from '../manager/usage/usage-watch.js'
 import { levelOf } from '../model/level.js'
 import type { Triage } from '../overlay/swim/index.js'
@@ -63,7 +64,7 @@ export interface ManagerPartWorld {
 }
 
 export class ManagerPart {
-  readonly manager: Manager
+  readonly manager: FullManager
   readonly #world: ManagerPartWorld
   readonly #stopping = new AbortController()
   #unfollow: () => void = () => undefined
@@ -71,7 +72,7 @@ export class ManagerPart {
   #usable: Promise<void> = Promise.resolve()
   #isUsable = false
 
-  private constructor(world: ManagerPartWorld, manager: Manager) {
+  private constructor(world: ManagerPartWorld, manager: FullManager) {
     this.#world = world
     this.manager = manager
   }
@@ -94,7 +95,7 @@ export class ManagerPart {
       throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'identity.json' })
     }
     if (dir !== undefined) await refuseLostLog(dir, self())
-    const manager = await Manager.open({
+    const core: ManagerOptions = {
       node,
       cluster,
       raftId,
@@ -119,17 +120,14 @@ export class ManagerPart {
       localLogs,
       askDial: world.askDial,
       askTask: world.askTask,
-      bulk: world.bulk,
-      askShelf: world.askShelf,
-      usage: world.usage,
-      machines: world.machines,
       ...managerCalls(pool, clock),
       dial: (address) => world.triage(address, dialMs),
       askProxy: proxyAsker(pool, clock, node, world.ingress),
-      acme: options.acme,
       sendToEngine: engineSender(pool, clock, node, options.drivers),
-    })
-    return new ManagerPart(world, manager)
+    }
+    const { askShelf, bulk, machines, usage: usageSources } = world
+    const supplies = { acme: options.acme, askShelf, bulk, machines, usageSources }
+    return new ManagerPart(world, await Manager.open(core, (manager) => managerFeatures(manager, supplies)))
   }
 
   /** Starts taking part in Raft. `usable` resolves once a leader is known. */
@@ -139,7 +137,7 @@ export class ManagerPart {
     this.#detachMachines = this.#world.machines.attach({
       store: manager.store,
       confirm: (wait) => manager.raft.read(wait),
-      refresh: (name) => manager.machines.refresh(name),
+      refresh: (name) => manager.offers.machineHub.refresh(name),
     })
     own.credentials.isOnRecord = (node, key) => manager.isOnRecord(node, key)
     own.credentials.keyDesk = manager.keyLinks

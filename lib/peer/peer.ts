@@ -469,7 +469,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     this.#state.ingress?.announceStop(Math.max(0, untilMs - this.#state.clock.now()))
     // Locks and duties are handed over first, while this peer can still make calls.
     await this.#holders.stop(deserted)
-    if (failure === undefined) await this.#state.usableManager?.machines.close(deserted)
+    if (failure === undefined) await this.#state.usableManager?.offers.machineHub.close(deserted)
     this.#state.agent?.announceStop()
     if (failure === undefined && this.#holders.hasLeaderWork)
       await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, deserted)

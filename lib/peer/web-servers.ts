@@ -2,8 +2,8 @@
 import type { Clock } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { connect } from '../client/connect.js'
+import type { FullManager } from '../features/manager-list.js'
 import type { Ingress } from '../ingress/index.js'
-import type { Manager } from '../manager/index.js'
 import { allNamespaces } from '../model/namespace.js'
 import type { DashboardServer } from '../web/dashboard/server.js'
 import type { HttpServer } from '../web/http-server.js'
@@ -17,7 +17,7 @@ interface WebWorld {
   readonly peer: Peer & { readonly failure: unknown }
   readonly options: Pick<ResolvedPeerOptions, 'dashboard' | 'monitoring' | 'httpPorts'>
   readonly clock: Clock
-  manager(): Manager | undefined
+  manager(): FullManager | undefined
   ingress(): Ingress | undefined
   isStopping(): boolean
   whyHung(): string | undefined

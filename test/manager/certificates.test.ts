@@ -80,14 +80,14 @@ t.test('the keeper obeys Retry-After, and a new version ends only its own pause'
     open: () => Buffer.from(key),
     failed: () => failures++,
   } as unknown as AcmeWorld)
-  t.teardown(() => keeper.stop())
+  t.teardown(() => keeper.loop.stop())
   /** An order holds a timer too, so a round is over only when no order is open. */
   const pass = async (ms: number, expected: number): Promise<void> => {
     clock.advance(ms)
     await eventually('the round is over', () => failures >= expected && clock.pending === 1)
     t.same([failures, requests], [expected, expected])
   }
-  keeper.start()
+  keeper.loop.start()
   await pass(0, 1)
   t.match(keeper.failureOf('a.test'), /status 429: too many/)
   service.specVersion++
@@ -114,13 +114,13 @@ t.test('a namespace that has spent its orders waits, and holds up no other host'
     logger: { warn: ({ host }: { host: string }) => ordered.push(host) },
     failed: () => undefined,
   } as unknown as AcmeWorld)
-  t.teardown(() => keeper.stop())
+  t.teardown(() => keeper.loop.stop())
   const pass = async (ms: number, count: number): Promise<readonly unknown[]> => {
     clock.advance(ms)
     await eventually('the round is over', () => ordered.length >= count && clock.pending === 1)
     return ordered.splice(0)
   }
-  keeper.start()
+  keeper.loop.start()
   t.same(await pass(0, 2), ['a.test', 'own.test'])
   t.same(await pass(1_000, 1), ['b.test'])
   t.same(await pass(hourMs, 1), ['own.test'])

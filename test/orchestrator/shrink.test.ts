@@ -55,7 +55,7 @@ function outlookOf({ tables }: BenchCluster, id: string): ReturnType<typeof outl
   const service = tables.service(id)
   assert.ok(service !== undefined)
   const lights = {
-    leader: undefined,
+    leaderNode: () => undefined,
     raftRole: () => undefined,
     load: () => undefined,
     pendingWhy: () => undefined,

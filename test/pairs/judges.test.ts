@@ -35,7 +35,7 @@ t.test("a balancer that does not know a canary's percent breaks the promise of s
 })
 
 t.test('an autoscaler that does nothing breaks the promise of what is due', async (t) => {
-  replace(t, Autoscaler.prototype, 'start', () => undefined)
+  replace(t, Autoscaler.prototype, 'round', () => undefined)
   t.equal(await brokenBy('start-first: shrink'), 'due')
 })
 

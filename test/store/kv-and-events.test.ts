@@ -3,7 +3,7 @@ import t from 'tap'
 import { keptRows } from '../../lib/backup/kept-rows.js'
 import { silentLogger } from '../../lib/base/logger.js'
 import { EventRecorder } from '../../lib/manager/keepers/event-recorder.js'
-import { KeyExpiry } from '../../lib/manager/keepers/key-expiry.js'
+import { keyExpiry } from '../../lib/manager/keepers/key-expiry.js'
 import { eventsKept } from '../../lib/model/event.js'
 import { leaseId } from '../../lib/model/lease.js'
 import type { Op } from '../../lib/store/command.js'
@@ -45,7 +45,7 @@ t.test('ephemeral keys are limited, stay out of backups, and end with their leas
 t.test('keys expire at their time, unless a later write replaced the lifetime', async (t) => {
   const world = await open()
   const { store, submit, pass } = world
-  const duty = new KeyExpiry(world)
+  const duty = keyExpiry(world)
   duty.start()
   await submit(...ttl('late', 5_000))
   await submit(...ttl('early', 100), ...ttl('kept', 100), ...ttl('renewed', 100))
@@ -122,7 +122,7 @@ t.test('a thousand failures cost one command, even if their node stops answering
     yield { stream: 'stderr' as const, at: new Date(0), text: 'x'.repeat(9_000) }
     await new Promise(() => undefined)
   }
-  const duty = new EventRecorder({ ...world, node: 'node00000001', term: 1, agentLogs })
+  const duty = new EventRecorder({ ...world, node: 'node00000001', term: 1, agentLogs }).loop
   duty.start()
   await pass(0)
   await submit({ op: 'tasks.observe', updates: tasks.map((task) => ({ task, state: 'failed', message: 'exit code 1' })) })

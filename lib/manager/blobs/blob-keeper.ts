@@ -1,3 +1,4 @@
+import { whenAborted } from '../../base/abort.js'
 import { deferred } from '../../base/deferred.js'
 import { isOneOf, isSkeinError, messageOf } from '../../base/errors.js'
 import { limited } from '../../base/limited.js'
@@ -7,7 +8,7 @@ import { shelfOf } from '../../contract/peers/shelf.js'
 import { type StoredBlob, shortDigest } from '../../model/blob.js'
 import type { Node } from '../../model/node.js'
 import type { Op } from '../../store/command.js'
-import type { Keeper } from '../keepers/leadership.js'
+import { type KeeperLoop, keeper, type Round } from '../keepers/keeper.js'
 import { type BlobPlan, compareShelf, holdOp, liveHolders, planBlobs, shelvesOf } from './placement.js'
 import { Uploads } from './uploads.js'
 import { type BlobWorld, ofNode } from './world.js'
@@ -23,11 +24,10 @@ const sweepsAtOnceMax = 8
 const opsPerCommandMax = 1_000
 
 /** Keeps two copies of every blob that is needed, and removes the rest. */
-export class BlobKeeper implements Keeper {
-  readonly name = 'blobs'
+export class BlobKeeper {
+  readonly loop: KeeperLoop
   readonly uploads: Uploads
   readonly #world: BlobWorld
-  readonly #stopping = new AbortController()
   /** The files that are being copied, and those that are being verified. */
   readonly #copying = new Set<string>()
   readonly #verifying = new Set<string>()
@@ -37,38 +37,31 @@ export class BlobKeeper implements Keeper {
   readonly #swept = new Map<string, string>()
   readonly #sweeping = new Set<string>()
   readonly #inTurn = limited(sweepsAtOnceMax)
-  readonly #jobs = new Set<Promise<void>>()
   #changed = deferred()
   /** False until the first blob appears. Until then no node is asked anything. */
-  #isActive = false
+  #isActive: boolean
   /** The records of the last round, and the files of those that have gone since a restore. */
   #blobs: readonly StoredBlob[] = []
   readonly #collected = new Set<string>()
-  #isSubmitting = false
-  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined
-  #undo: readonly (() => void)[] = []
 
   constructor(world: BlobWorld) {
     this.#world = world
-    this.uploads = new Uploads(world, this.#stopping.signal)
-  }
-
-  start(): void {
-    const { store } = this.#world
-    const gather = (): void => void (this.#isActive && this.#schedule(gatherMs))
-    this.#undo = [
-      store.onWrite(['blob'], () => this.#schedule(0)),
-      store.onWrite(['node', 'service', 'spec', 'imageTag'], gather),
-    ]
-    if (store.view().blobCount() > 0) this.#schedule(0)
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    for (const undo of this.#undo) undo()
-    this.#timer?.cancel()
-    this.#changed.resolve()
-    await Promise.all(this.#jobs)
+    this.#isActive = world.store.view().blobCount() > 0
+    this.loop = keeper(world, {
+      name: 'blobs',
+      subscribe: (wake) => [
+        world.store.onWrite(['blob'], () => {
+          this.#isActive = true
+          wake()
+        }),
+        world.store.onWrite(['node', 'service', 'spec', 'imageTag'], () => this.#isActive && wake(gatherMs)),
+      ],
+      gatherMs: 0,
+      retryMs: retryMs.other,
+      round: (round) => (this.#isActive ? this.#round(round) : undefined),
+    })
+    this.uploads = new Uploads(world, this.loop.signal)
+    whenAborted(this.loop.signal, () => this.#changed.resolve())
   }
 
   /** Resolves after the next round, which follows every change. */
@@ -86,7 +79,7 @@ export class BlobKeeper implements Keeper {
 
   /** A user who repeats a deploy may have made room. */
   forgive({ file = '' }: StoredBlob): void {
-    if (this.#failures.delete(file)) this.#schedule(0)
+    if (this.#failures.delete(file)) this.loop.wake()
   }
 
   /** Has the holders verify their copies. A damaged copy is removed, and replaced from the other. */
@@ -98,32 +91,21 @@ export class BlobKeeper implements Keeper {
     this.#run(async () => {
       const holders = liveHolders(store.view(), blob)
       // The sweep finds what is missing, also on a node that could not verify.
-      await Promise.allSettled(holders.map(({ id }) => askShelf(id, { type: 'verify', file }, this.#stopping.signal)))
+      await Promise.allSettled(holders.map(({ id }) => askShelf(id, { type: 'verify', file }, this.loop.signal)))
       this.#verifying.delete(file)
       for (const { id } of holders) this.#swept.delete(id)
     })
   }
 
-  #schedule(afterMs: number): void {
-    const { clock } = this.#world
-    const atMs = clock.now() + afterMs
-    if (this.#stopping.signal.aborted || (this.#timer !== undefined && this.#timer.atMs <= atMs)) return
-    this.#timer?.cancel()
-    this.#timer = { atMs, cancel: clock.after(afterMs, () => this.#round()) }
-  }
-
-  #round(): void {
-    const { store } = this.#world
-    const [view, nowMs] = [store.view(), store.time.now()]
-    this.#timer = undefined
-    this.#isActive = true
+  #round({ view }: Round): void {
+    const nowMs = this.#world.store.time.now()
     this.#noteGone()
     const { ops, wanting, dueAtMs } = planBlobs(view, nowMs)
-    if (ops.length > 0 && !this.#isSubmitting) this.#run(() => this.#submitPlan(ops))
+    if (ops.length > 0) this.#run(() => this.#submitPlan(ops), 'plan')
     this.#startCopies(wanting)
     for (const node of shelvesOf(view)) if (node.state === 'ready') this.#startSweep(node)
     this.uploads.prune()
-    if (view.blobCount() > 0) this.#schedule(Math.min(sweepEveryMs, Math.max(gatherMs, dueAtMs - nowMs)))
+    if (view.blobCount() > 0) this.loop.wake(Math.min(sweepEveryMs, Math.max(gatherMs, dueAtMs - nowMs)))
     this.#changed.resolve()
     this.#changed = deferred()
   }
@@ -139,29 +121,19 @@ export class BlobKeeper implements Keeper {
   }
 
   /** Runs a job beside the rounds. The round that follows finds what the job has left undone. */
-  #run(work: () => Promise<void>): void {
-    const job = work()
-      .then(
-        () => this.#schedule(0),
-        () => this.#schedule(retryMs.other),
-      )
-      .finally(() => this.#jobs.delete(job))
-    this.#jobs.add(job)
+  #run(work: () => Promise<void>, key: unknown = work): void {
+    this.loop.spawn(key, () => work().then(() => this.loop.wake()))
   }
 
   async #submitPlan(ops: readonly Op[]): Promise<void> {
-    this.#isSubmitting = true
-    await this.#submit(ops).finally(() => {
-      this.#isSubmitting = false
-    })
+    await this.#submit(ops)
     for (const op of ops) if (op.op === 'blob.hold') this.#swept.delete(op.node)
     // A reservation may have begun and ended between two rounds.
     if (ops.some(({ op }) => op === 'blobs.collect')) this.#swept.clear()
   }
 
   async #submit(ops: readonly Op[]): Promise<void> {
-    for (let at = 0; at < ops.length; at += opsPerCommandMax)
-      await this.#world.store.submit(ops.slice(at, at + opsPerCommandMax), { by: 'leader', signal: this.#stopping.signal })
+    for (let at = 0; at < ops.length; at += opsPerCommandMax) await this.loop.submit(ops.slice(at, at + opsPerCommandMax))
   }
 
   #startCopies(wanting: BlobPlan['wanting']): void {
@@ -176,13 +148,13 @@ export class BlobKeeper implements Keeper {
       const ready = takers.filter(({ state }) => state === 'ready')
       const taker = ready.find((node) => waitMs(node) <= 0)
       if (taker !== undefined) this.#run(() => this.#copy(blob, file, taker))
-      else for (const node of ready) this.#schedule(waitMs(node))
+      else for (const node of ready) this.loop.wake(waitMs(node))
     }
   }
 
   async #copy(blob: StoredBlob, file: string, { id }: Node): Promise<void> {
     const { store, askShelf, clock, logger } = this.#world
-    const { signal } = this.#stopping
+    const { signal } = this.loop
     this.#copying.add(file)
     try {
       const from = liveHolders(store.view(), blob).map(shelfOf)
@@ -212,7 +184,7 @@ export class BlobKeeper implements Keeper {
         await this.#inTurn(() => this.#sweep(id))
       } catch {
         // The node is asked again after a pause, so that other rounds do not ask it in a tight loop.
-        await pause(this.#world.clock, retryMs.other, this.#stopping.signal)
+        await pause(this.#world.clock, retryMs.other, this.loop.signal)
         this.#swept.delete(id)
       }
       this.#sweeping.delete(id)
@@ -222,7 +194,7 @@ export class BlobKeeper implements Keeper {
 
   async #sweep(node: string): Promise<void> {
     const { store, askShelf, confirm } = this.#world
-    const { signal } = this.#stopping
+    const { signal } = this.loop
     const held = [...store.view().blobs()].filter(({ holders }) => holders.includes(node))
     const before = new Set(held.flatMap(({ file }) => file ?? []))
     const listed = new Set(await askShelf(node, { type: 'list' }, signal))

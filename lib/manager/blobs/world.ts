@@ -15,7 +15,7 @@ export interface BlobWorld {
   readonly node: string
   readonly store: Pick<Store, 'view' | 'submit' | 'onChange' | 'onWrite' | 'time'>
   readonly clock: Clock
-  readonly logger: Pick<Logger, 'warn'>
+  readonly logger: Logger
   readonly bulk: Bulk
   readonly askShelf: AskShelf
   openSecret(secret: Sealed): Uint8Array

@@ -17,18 +17,24 @@ import type { Op } from '../../store/command.js'
 import { refuseAbove } from '../../store/level-reached.js'
 import { missingBlob } from '../../store/nouns/blob/ops.js'
 import { withLayers } from '../../store/nouns/blob/queries.js'
+import type { BlobKeeper } from '../blobs/blob-keeper.js'
 import { isDurable, liveHolders, reportBlobs, shelvesOf, takersOf } from '../blobs/placement.js'
-import { locate, ofNode } from '../blobs/world.js'
+import { type BlobWorld, locate, ofNode } from '../blobs/world.js'
 import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
 import { unfenced, type Writer } from './writer.js'
+
+export interface BlobVerbWorld extends ControlWorld, Pick<BlobWorld, 'askShelf' | 'bulk'> {
+  /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  blobKeeper(): BlobKeeper
+}
 
 /** How long `blobs.await` waits. This is well below the deadline of its call. */
 const awaitMs = 2_000
 /** The most nodes that are asked for room. */
 const askedMax = 8
 
-export function blobHandlers(world: ControlWorld, { submit }: Writer): Handlers<keyof typeof blobVerbs> {
+export function blobHandlers(world: BlobVerbWorld, { submit }: Writer): Handlers<keyof typeof blobVerbs> {
   const { store, clock } = world
   const isStored = (blob: StoredBlob | undefined): boolean => blob !== undefined && liveHolders(store.view(), blob).length > 0
   return {
@@ -91,7 +97,7 @@ function refuseSize(size: number): void {
 
 /** By digest, the node to receive it. An upload stays where it has begun. The leader comes next, because that saves a hop. */
 async function receiversOf(
-  world: ControlWorld,
+  world: BlobVerbWorld,
   missing: Params<'blobs.reserve'>['blobs'],
   { namespace, signal = world.term() }: CallContext,
 ): Promise<ReadonlyMap<string, string>> {
@@ -117,7 +123,7 @@ async function receiversOf(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_STORAGE if every node that could take a second copy has a full disk */
-function copiesOf(world: ControlWorld, digests: readonly string[], namespace: string): Result<'blobs.await'> {
+function copiesOf(world: BlobVerbWorld, digests: readonly string[], namespace: string): Result<'blobs.await'> {
   const [view, keeper] = [world.store.view(), world.blobKeeper()]
   const shelves = shelvesOf(view)
   let why: string | undefined

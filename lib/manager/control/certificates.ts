@@ -5,14 +5,18 @@ import { SkeinError } from '../../base/errors.js'
 import type { Certificate, certificateVerbs } from '../../contract/routes.js'
 import { plainHost } from '../../model/http-route.js'
 import { sees } from '../../model/namespace.js'
+import type { AcmeKeeper } from '../http/acme-keeper.js'
 import { certificateWorld, renewalMs } from '../http/certificates.js'
 import { judgeRouteCertificates } from '../http/route-certificates.js'
 import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
 
-export function certificateHandlers(world: ControlWorld): Handlers<keyof typeof certificateVerbs> {
+export function certificateHandlers(
+  world: ControlWorld,
+  acmeKeeper: () => AcmeKeeper | undefined,
+): Handlers<keyof typeof certificateVerbs> {
   const list = (context: CallContext): readonly Certificate[] => {
-    const keeper = world.acmeKeeper()
+    const keeper = acmeKeeper()
     return judgeRouteCertificates(certificateWorld(world), (host) => keeper?.failureOf(host))
       .filter((each) => sees(context, each))
       .map(({ changesAtMs: _, pem, ...each }) => ({
@@ -39,7 +43,7 @@ export function certificateHandlers(world: ControlWorld): Handlers<keyof typeof 
       const refusal = (why: string) =>
         new SkeinError('ERR_SKEIN_PRECONDITION', `the certificate for ${host} cannot be ordered: ${why}`, { what: 'certificate' })
       if (found === undefined) throw refusal('it comes from a secret; name a new secret in the route')
-      const keeper = world.acmeKeeper()
+      const keeper = acmeKeeper()
       const obstacle = keeper === undefined ? 'the leader has just changed; try again' : keeper.renew(host)
       if (obstacle !== undefined) throw refusal(obstacle)
       return { ...found, renewing: true }

@@ -20,7 +20,8 @@ export function clusterHandlers(
     },
     'ca.show': async (params, { principal }) => {
       const home = homeOf(principal)
-      const routes = world.routeCertificates().filter((each) => home === undefined || namespaceOf(each) === home)
+      const { offers } = world.features()
+      const routes = offers.routeCertificates().filter((each) => home === undefined || namespaceOf(each) === home)
       return { ...world.authority(params), ...(routes.length > 0 && { routes }) }
     },
     'ca.rotate': async (_, context) => {

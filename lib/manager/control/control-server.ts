@@ -23,7 +23,7 @@ import { findNamespace } from '../../store/nouns/namespace/queries.js'
 import { Auditor } from '../audit/auditor.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
 import { censorOf } from './censor.js'
-import { handlerTable } from './handler-table.js'
+import { coreHandlers, type FeatureHandlers } from './handler-table.js'
 import type { CallContext, Handlers, StreamContext } from './handlers.js'
 import { requestIdIn, sightOf } from './sight.js'
 import { whileLed } from './while-led.js'
@@ -48,10 +48,10 @@ export class ControlServer implements ControlCaller {
   #lists: Promise<void> = Promise.resolve()
   readonly #absence: LeaderAbsence
 
-  constructor(world: ControlWorld) {
+  constructor(world: ControlWorld, ofFeatures: FeatureHandlers) {
     this.#world = world
     this.#absence = new LeaderAbsence(world.clock, world.leaderWaitMs, () => world.leaderNode() !== undefined)
-    this.#handlers = handlerTable(world)
+    this.#handlers = { ...coreHandlers(world), ...ofFeatures }
     this.audit = new Auditor({ clock: world.clock, logger: world.logger, control: this, view: () => world.store.view() })
   }
 

@@ -3,21 +3,19 @@ import type { CallHead } from '../../contract/call.js'
 import type { MachineInfo, machineVerbs } from '../../contract/machines.js'
 import { type Machine, machineKey, plainName } from '../../model/machine.js'
 import { inNamespace, type Sight } from '../../model/namespace.js'
+import type { Store } from '../../store/store.js'
+import type { Router } from '../machines/router.js'
 import type { CallContext, Handlers } from './handlers.js'
-import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
-export function machineHandlers(
-  world: Pick<ControlWorld, 'store' | 'machineRouter'>,
-  { submit, once }: Writer,
-): Handlers<keyof typeof machineVerbs> {
+export function machineHandlers(store: Store, router: Router, { submit, once }: Writer): Handlers<keyof typeof machineVerbs> {
   return {
-    'machines.propose': (params, context) => world.machineRouter.propose(keyed(params, context), headOf(context)),
-    'machines.query': (params, context) => world.machineRouter.query(keyed(params, context), headOf(context)),
+    'machines.propose': (params, context) => router.propose(keyed(params, context), headOf(context)),
+    'machines.query': (params, context) => router.query(keyed(params, context), headOf(context)),
     'machines.list': async (_, { namespace, seesAll }) => {
-      const { machines, version } = world.store.view()
+      const { machines, version } = store.view()
       const items = [...(seesAll ? machines.all() : machines.allIn(namespace))].map(async (machine) => {
-        const faults = await world.machineRouter.faults(machine.name)
+        const faults = await router.faults(machine.name)
         return { ...present(machine), ...(faults.length > 0 && { faults }) }
       })
       return { items: await Promise.all(items), version, stale: false }

@@ -10,20 +10,22 @@ import { contentsOf, findNamespace } from '../../store/nouns/namespace/queries.j
 import { quotas, usageOf } from '../../store/nouns/namespace/quotas.js'
 import type { View } from '../../store/view.js'
 import { adoptOps, earlierData } from '../disks/earlier.js'
-import { type Engines, lookUpMs } from '../engines/engines.js'
+import { lookUpMs } from '../engines/engines.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { refuseForeign } from './sight.js'
+import { refuseUnboundVolumes } from './volumes.js'
 import { checkChange } from './wall.js'
+import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
 export function namespaceHandlers(
-  view: () => View,
+  world: ControlWorld,
   { submit, once }: Writer,
-  refuseUnboundVolumes: (namespace: string) => Promise<void>,
-  engines: Engines,
 ): Handlers<Exclude<keyof typeof namespaceVerbs, PurgeVerb>> {
+  const { store, engines } = world
+  const view = () => store.view()
   const recordOf = (name: string): NamespaceRecord =>
     name === defaultNamespace ? defaultOf(view()) : findNamespace(view(), name)
   const shown = (name: string): NamespaceDetail => ({ ...present(recordOf(name)), usage: usageOf(view(), name) })
@@ -75,7 +77,7 @@ export function namespaceHandlers(
     'namespaces.remove': async ({ name }, context) => {
       refuseDefault(name, 'removed')
       return await once(context, async () => {
-        if (Object.values(contentsOf(view(), name)).every((names) => names.length === 0)) await refuseUnboundVolumes(name)
+        if (Object.values(contentsOf(view(), name)).every((names) => names.length === 0)) await refuseUnboundVolumes(world, name)
         return await submit([{ op: 'namespace.remove', name }], context)
       })
     },

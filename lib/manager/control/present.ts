@@ -27,7 +27,8 @@ import { presentRollout } from './present-rollout.js'
 
 /** Facts that are not in the replicated records: Raft roles, gossiped load and the leader's scheduling reasons. */
 export interface LiveFacts {
-  readonly leader: string | undefined
+  /** Node id of the leader as this manager knows it. */
+  leaderNode(): string | undefined
   raftRole(raftId: number): Node['raft']
   load(node: string): ReportedLoad | undefined
   /** Set while no leader can record a node's silence: whether the node does not answer this manager. */
@@ -212,7 +213,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
     ...(node.drain && { drain: { until: new Date(node.drain.untilMs), stopped: node.drain.stopped } }),
     state: node.state,
     why: (node.state === 'ready' && driverTroubles(node)) || node.message,
-    leader: facts.leader === node.id,
+    leader: facts.leaderNode() === node.id,
     raft: node.raftId === undefined ? undefined : facts.raftRole(node.raftId),
     address: node.address,
     labels: node.labels,

@@ -7,20 +7,20 @@ import type { ProblemList, problemVerbs, Webhook } from '../../contract/problems
 import { allNamespaces } from '../../model/namespace.js'
 import { webhookId } from '../../model/problem.js'
 import { noWebhook } from '../../store/nouns/problem/ops.js'
+import type { FeatureWorld } from '../feature-list.js'
+import type { Lookout } from '../problems/lookout.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
-import type { ControlWorld } from './world.js'
-import type { Writer } from './writer.js'
 
 /** A leader that needs longer is probably gone, and this manager's own answer is better than none. */
 const leaderAnswerMs = 3_000
 /** How many election timeouts a manager that reaches a majority waits for a leader, so that an ordinary election is no problem. */
 const elections = 3
 
-export function problemHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof problemVerbs> {
-  const { store, lookout } = world
+export function problemHandlers(world: FeatureWorld, lookout: Lookout): Handlers<keyof typeof problemVerbs> {
+  const [{ store }, { submit, once }] = [world, world.writer]
   const shown = (): Webhook | null => {
-    const [record, spec, failure] = [store.view().webhook(), lookout().spec(), lookout().desk.webhookFailure]
+    const [record, spec, failure] = [store.view().webhook(), lookout.spec(), lookout.desk.webhookFailure]
     if (record === undefined) return null
     const url = spec === undefined ? '' : withoutPassword(spec.url)
     return { url, isSigned: spec?.secret !== undefined, updatedAt: new Date(record.updatedAtMs), ...(failure && { failure }) }
@@ -32,28 +32,28 @@ export function problemHandlers(world: ControlWorld, { submit, once }: Writer): 
       if (ofLeader !== undefined) return ofLeader
       // A worker and its apps live in `default`, but may list the nodes.
       const seesCluster = principal.key?.namespace === undefined && (isClusterWide === true || homeOf(principal) !== undefined)
-      return lookout().desk.list({ seesCluster, ...(!isClusterWide && { namespace }) })
+      return lookout.desk.list({ seesCluster, ...(!isClusterWide && { namespace }) })
     },
     'webhook.get': async () => shown(),
     'webhook.set': async (spec, context) => {
-      const receiver = (lookout().spec()?.url === spec.url && store.view().webhook()?.receiver) || idFrom(context.requestId)
+      const receiver = (lookout.spec()?.url === spec.url && store.view().webhook()?.receiver) || idFrom(context.requestId)
       await submit([{ op: 'webhook.set', receiver, sealed: world.sealSecret(webhookId, toBytes(JSON.stringify(spec))) }], context)
       return shown() ?? Promise.reject(noWebhook())
     },
     'webhook.remove': (_, context) => once(context, () => submit([{ op: 'webhook.remove' }], context)),
     'webhook.test': async () => {
       if (store.view().webhook() === undefined) throw noWebhook()
-      const failure = await lookout().test()
+      const failure = await lookout.test()
       if (failure === undefined) return null
       const words = `the webhook's test failed: ${failure}; check the URL, and that the managers reach it`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'webhook' })
     },
-    'webhook.alarm': () => lookout().alarm(),
+    'webhook.alarm': () => lookout.alarm(),
   }
 }
 
 /** Only the leader knows why tasks wait. Undefined if this manager has to answer. */
-async function askLeader(world: ControlWorld, context: CallContext): Promise<ProblemList | undefined> {
+async function askLeader(world: FeatureWorld, context: CallContext): Promise<ProblemList | undefined> {
   const { clock, node, leaderNode } = world
   const { requestId, principal, namespace, isClusterWide, signal } = context
   const endMs = clock.now() + Math.min(context.deadlineMs / 2, elections * world.electionMs)

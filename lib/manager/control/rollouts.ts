@@ -81,7 +81,8 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       const specs: ServiceSpec[] = []
       for (const spec of given) {
         const was = view().serviceByName(spec.name, context.namespace)
-        specs.push((await prepareSpec(world, was?.id ?? '', newServiceSpec(spec, was?.spec), context)).spec)
+        const write = { service: was?.id ?? '', spec: newServiceSpec(spec, was?.spec), context }
+        specs.push((await prepareSpec(world, write)).spec)
       }
       const tenant = view().namespace(context.namespace)
       if (tenant) refuseEndState(view(), tenant, { services: specs, removed })

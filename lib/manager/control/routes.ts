@@ -12,15 +12,16 @@ import type { CallContext, Handlers } from './handlers.js'
 import { taskHandlers } from './tasks.js'
 import type { ControlWorld } from './world.js'
 
-export function routeHandlers(world: ControlWorld): Handlers<keyof typeof routeVerbs> {
+export function routeHandlers(
+  world: ControlWorld,
+  acmeFailure: (host: string) => string | undefined,
+): Handlers<keyof typeof routeVerbs> {
   const { store, proxies } = world
-  const acmeFailure = (host: string): string | undefined => world.acmeKeeper()?.failureOf(host)
   const errorsOf = (service: string): string | undefined => {
-    const { desk } = world.lookout()
-    const problem = desk.look().find(({ id }) => id === `route/${service}`)
+    const problem = world.features().offers.openProblem(`route/${service}`)
     return problem && `${problem.unknown ? 'last known: ' : ''}${problem.detail || problem.title}`
   }
-  const tasks = taskHandlers(() => store.view(), world)
+  const tasks = taskHandlers(world)
   return {
     'routes.hold': async ({ ref, forMs }, context) => {
       const { id, spec, specVersion } = findService(within(store.view(), context), ref)

@@ -2,7 +2,6 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
-import type { Endpoint } from '../../contract/networks.js'
 import type { List } from '../../contract/objects.js'
 import type { Service } from '../../contract/service-state.js'
 import type { serviceVerbs } from '../../contract/services.js'
@@ -16,43 +15,27 @@ import { scaledMode } from '../../model/resolve-mode.js'
 import { hasEnded } from '../../model/rollout.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../model/service.js'
 import { stackLabel } from '../../model/stack-label.js'
-import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget, type TrafficOf, wakeOps } from '../../orchestrator/index.js'
+import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget, wakeOps } from '../../orchestrator/index.js'
 import type { Op } from '../../store/command.js'
 import { findService, transact } from '../../store/index.js'
 import { decide } from '../../store/nouns/service/decide.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import { within } from '../../store/within.js'
-import type { PinCall } from '../engines/pin-image.js'
-import type { PreparedSpec } from '../engines/prepare-spec.js'
+import { prepareSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
-import { type LiveFacts, presentService } from './present.js'
+import { presentService } from './present.js'
 import { withRequests } from './present-rollout.js'
-import { restorationOps } from './releases.js'
+import type { ControlWorld } from './world.js'
 import { stackOps, submissionOf, type Writer } from './writer.js'
-
-export interface ServiceHandlersWorld extends Writer {
-  readonly store: Store
-  readonly trafficOf?: TrafficOf | undefined
-  readonly silence?: () => LiveFacts['isSilent']
-  prepare(service: string, spec: ServiceSpec, context: CallContext & PinCall): Promise<PreparedSpec>
-  /** The addresses of a service's tasks, as reported by their nodes. */
-  endpoints(service: string): readonly Endpoint[]
-}
 
 type ServiceVerb = Exclude<keyof typeof serviceVerbs, 'services.ensure'>
 
-export function serviceHandlers({
-  store,
-  prepare,
-  submit,
-  once,
-  endpoints,
-  trafficOf,
-  silence,
-}: ServiceHandlersWorld): Handlers<ServiceVerb> {
+export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<ServiceVerb> {
+  const { store, endpoints } = world
+  const hooks = () => world.features().offers
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
   const find = (ref: string, sight: Sight): ServiceRecord => findService(within(view(), sight), ref)
@@ -61,13 +44,13 @@ export function serviceHandlers({
     'services.create': async ({ spec: given }, context) => {
       const id = idFrom(context.requestId)
       await pauseIfLarge(given)
-      const { spec, adopted } = await prepare(id, newServiceSpec(given), context)
+      const { spec, ops } = await prepareSpec(world, { service: id, spec: newServiceSpec(given), context })
       await pauseIfLarge(spec)
       await submit(
         [
           { op: 'service.create', id, spec, ...inNamespace(context.namespace) },
-          ...restorationOps(view(), context.namespace, id, spec),
-          ...adopted,
+          ...hooks().opsAfterWrite(view(), context.namespace, id, spec),
+          ...ops,
         ],
         context,
       )
@@ -75,18 +58,19 @@ export function serviceHandlers({
     },
     'services.get': async ({ ref }, context) => {
       const record = find(ref, context)
-      return withRequests(presentService(view(), record, silence?.()), record, trafficOf?.(record.id))
+      return withRequests(presentService(view(), record, hooks().unrecordedSilence()), record, hooks().trafficOf(record.id))
     },
     'services.list': async ({ filter }, context) => {
       const found = [...within(view(), context).services()].filter(({ spec }) => fits(spec, filter))
-      const isSilent = silence?.()
+      const isSilent = hooks().unrecordedSilence()
       return list(found.sort((a, b) => byName(a.spec, b.spec)).map((each) => presentService(view(), each, isSilent)))
     },
     'services.replace': async ({ ref, spec: given, version, takeFrom = [], acceptMissingImage }, context) => {
       await pauseIfLarge(given)
       const record = find(ref, context)
       checkName(record, given)
-      const { spec, adopted } = await prepare(record.id, newServiceSpec(given, record.spec), { ...context, acceptMissingImage })
+      const write = { service: record.id, spec: newServiceSpec(given, record.spec), context: { ...context, acceptMissingImage } }
+      const { spec, ops } = await prepareSpec(world, write)
       await pauseIfLarge(spec)
       refuseAccidentalProcess(record.spec, spec)
       refuseUpdateOverBudget(view(), record, spec)
@@ -96,8 +80,8 @@ export function serviceHandlers({
           ...releases(view(), takeFrom, record, spec),
           update,
           ...newDeploy(view(), record.id, spec),
-          ...restorationOps(view(), context.namespace, record.id, spec),
-          ...adopted,
+          ...hooks().opsAfterWrite(view(), context.namespace, record.id, spec),
+          ...ops,
         ],
         context,
       )

@@ -15,11 +15,11 @@ import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import type { View } from '../../store/view.js'
 import { liveHolders } from '../blobs/placement.js'
 import { locate } from '../blobs/world.js'
+import type { BlobVerbWorld } from './blobs.js'
 import type { Handlers } from './handlers.js'
-import type { ControlWorld } from './world.js'
 import { unfenced, type Writer } from './writer.js'
 
-export function storedImageHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof storedImageVerbs> {
+export function storedImageHandlers(world: BlobVerbWorld, { submit, once }: Writer): Handlers<keyof typeof storedImageVerbs> {
   const { store, engines } = world
   return {
     'images.fit': async ({ name, platform }) => {

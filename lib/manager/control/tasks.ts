@@ -6,32 +6,23 @@ import { homeOf, type Principal } from '../../contract/principal.js'
 import type { Task, taskVerbs, Why } from '../../contract/tasks.js'
 import type { Sight } from '../../model/namespace.js'
 import { type Task as TaskRecord, taskId } from '../../model/task.js'
-import { describeTurn, type Turn } from '../../scheduler/index.js'
+import { describeTurn } from '../../scheduler/index.js'
 import { findNode, findService, findTask } from '../../store/index.js'
-import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
 import { type NamespaceView, within } from '../../store/within.js'
-import { copyNote, homesNote } from '../volumes/homes-note.js'
 import type { Handlers } from './handlers.js'
 import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present.js'
-
-export interface TaskHandlersWorld extends LiveFacts {
-  readonly store: Pick<Store, 'time'>
-  placement(task: TaskRecord): Why['placement']
-  turn(task: TaskRecord): Turn | undefined
-  /** Why a runnable task has not been started yet. Only the leader knows. */
-  waitsFor(task: TaskRecord): string | undefined
-}
+import type { ControlWorld } from './world.js'
 
 /** Tasks in one page: some hundred KiB, and a few milliseconds of the manager's time. */
 export const pageTasks = 500
 
 export function taskHandlers(
-  view: () => View,
-  world: TaskHandlersWorld,
+  world: ControlWorld,
   silence: () => LiveFacts['isSilent'] = () => undefined,
 ): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb | 'tasks.addresses'>> {
-  const facts = (): TaskHandlersWorld => ({ ...world, isSilent: silence() })
+  const view = () => world.store.view()
+  const facts = (): ControlWorld => ({ ...world, isSilent: silence() })
   return {
     'tasks.list': async ({ after, ...filter }, context) => {
       const [{ version }, now] = [view(), facts()]
@@ -207,7 +198,7 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : 1
 }
 
-function why(view: View, record: TaskRecord, world: TaskHandlersWorld, principal: Principal): Why {
+function why(view: View, record: TaskRecord, world: ControlWorld, principal: Principal): Why {
   const task = presentTask(view, record, world)
   const history = [...view.tasksOfSlot(record.service, record.slot)]
     .filter((other) => other.generation < record.generation)
@@ -217,7 +208,7 @@ function why(view: View, record: TaskRecord, world: TaskHandlersWorld, principal
   const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
   const reason = world.waitsFor(record) ?? (task.why === '' ? 'no reason recorded' : task.why)
-  const volumes = homesNote(view, record, reason) + copyNote(view, record, world.store.time.peek())
+  const volumes = world.features().offers.dataNote(record, reason)
   const turn = record.observed === 'pending' ? world.turn(record) : undefined
   const line = turn === undefined ? '' : `; ${describeTurn(turn, homeOf(principal) === undefined)}`
   const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}${volumes}${line}`

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
+import type { Bulk } from '../../contract/peers/bulk.js'
 import { homeOf as namespaceOfCaller } from '../../contract/principal.js'
 import type { SpareCopy, transferVerbs, VolumeTransfer } from '../../contract/transfers.js'
 import { frameOf } from '../../files/mirror/changes.js'
@@ -40,7 +41,10 @@ import type { Writer } from './writer.js'
 const askWithinMs = 30_000
 const never = new AbortController().signal
 
-export function transferHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof transferVerbs> {
+export function transferHandlers(
+  world: ControlWorld & { readonly bulk: Bulk },
+  { submit, once }: Writer,
+): Handlers<keyof typeof transferVerbs> {
   const { engines, bulk, clock } = world
   const view = () => world.store.view()
   const nodeNamed = (ref: string | undefined) => (ref === undefined ? undefined : findNode(view(), ref))

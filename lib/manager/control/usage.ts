@@ -15,13 +15,13 @@ import { within } from '../../store/within.js'
 import { read } from '../../wire/decode.js'
 import { hostFigures, isProxied, liveFigures, rounded, trafficFigures } from '../usage/figures.js'
 import { stepMs } from '../usage/hour.js'
-import type { HourEntry } from '../usage/usage-watch.js'
+import type { HourEntry, UsageWatch } from '../usage/usage-watch.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { reservationsOf } from './present.js'
 import type { ControlWorld } from './world.js'
 
-type World = Pick<ControlWorld, 'store' | 'usage' | 'load' | 'node' | 'clock'>
+type World = Pick<ControlWorld, 'store' | 'load' | 'node' | 'clock'> & { readonly usage: UsageWatch }
 type UsageHandlers = Handlers<keyof typeof usageVerbs>
 
 /** A node that takes longer is named as unreported. */

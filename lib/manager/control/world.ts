@@ -7,64 +7,29 @@ import type { CallHead, StreamHead } from '../../contract/call.js'
 import type { Params, Result, StreamVerb, Verb } from '../../contract/control.js'
 import type { NodeLine } from '../../contract/logs.js'
 import type { Endpoint } from '../../contract/networks.js'
-import type { Bulk } from '../../contract/peers/bulk.js'
-import type { AskShelf } from '../../contract/peers/shelf.js'
 import type { AskTask } from '../../contract/peers/task-access.js'
-import type { AlarmState, WebhookSpec } from '../../contract/problems.js'
-import type { RouteCertificate } from '../../contract/routes.js'
 import type { Status } from '../../contract/status.js'
 import type { Why } from '../../contract/tasks.js'
 import type { Node as NodeRecord, NodeRole } from '../../model/node.js'
 import type { Task as TaskRecord } from '../../model/task.js'
-import type { TrafficOf } from '../../orchestrator/index.js'
 import type { Turn } from '../../scheduler/index.js'
 import type { Sealed } from '../../store/backup-rule.js'
 import type { Store } from '../../store/store.js'
-import type { BlobKeeper } from '../blobs/blob-keeper.js'
 import type { Survey } from '../dials/survey.js'
 import type { Engines } from '../engines/engines.js'
+import type { Features } from '../feature.js'
 import type { Proxies } from '../http/proxies.js'
-import type { Router } from '../machines/router.js'
-import type { ProblemDesk } from '../problems/desk.js'
-import type { UsageWatch } from '../usage/usage-watch.js'
-import type { LeaseWorld } from './leases.js'
 import type { LiveFacts } from './present.js'
-import type { QueueWorld } from './queues.js'
 
-/** What the verbs need of the `AcmeKeeper`. */
-interface AcmeOrders {
-  failureOf(host: string): string | undefined
-  isRenewing(host: string): boolean
-  renew(host: string): string | undefined
-}
-
-/** What the verbs need of the `Lookout`. */
-export interface Lookouts {
-  readonly desk: ProblemDesk
-  /** The stored webhook. */
-  spec(): WebhookSpec | undefined
-  /** Sends a test message, and resolves with the reason of a failure. */
-  test(): Promise<string | undefined>
-  alarm(): Promise<AlarmState>
-}
-
-export interface ControlWorld extends LiveFacts, LeaseWorld, QueueWorld {
-  lookout(): Lookouts
+export interface ControlWorld extends LiveFacts {
+  /** Exists only once all features are built. */
+  features(): Features
   readonly clock: Clock
   readonly store: Store
   readonly logger: Logger
-  readonly machineRouter: Pick<Router, 'propose' | 'query' | 'faults'>
   readonly engines: Engines
   readonly proxies: Proxies
-  readonly usage: UsageWatch
   readonly survey: Survey
-  readonly bulk: Bulk
-  readonly askShelf: AskShelf
-  /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
-  blobKeeper(): BlobKeeper
-  /** Undefined unless this manager leads. */
-  acmeKeeper(): AcmeOrders | undefined
-  routeCertificates(): readonly RouteCertificate[]
   /** How long a call waits for a leader before it fails. Covers several elections. */
   readonly leaderWaitMs: number
   status(): Status
@@ -77,8 +42,6 @@ export interface ControlWorld extends LiveFacts, LeaseWorld, QueueWorld {
   term(): AbortSignal
   /** True once this manager has stopped taking part in Raft. */
   isStopped(): boolean
-  /** Node id of the leader as this manager knows it. */
-  leaderNode(): string | undefined
   /** Resolves when the leader may have changed, or after `waitMs`. */
   leaderChange(waitMs: number, signal: AbortSignal | undefined): Promise<void>
   /** Resolves when the tables include every write committed before the call. @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_NOT_LEADER */
@@ -107,8 +70,6 @@ export interface ControlWorld extends LiveFacts, LeaseWorld, QueueWorld {
   /** Throws when demoting this manager would risk the quorum. */
   checkDemotable(node: NodeRecord): void
   placement(task: TaskRecord): Why['placement']
-  /** The requests of a service's canary; known on the leader. */
-  readonly trafficOf?: TrafficOf
   /** A pending task's place among those that wait for room. */
   turn(task: TaskRecord): Turn | undefined
   /** Why a runnable task has not been started yet. Only the leader knows. */

@@ -12,8 +12,8 @@ import type { Service, ServiceSpec } from '../../model/service.js'
 import { invalid } from '../../model/validate.js'
 import { scopedIn } from '../../store/nouns/namespace/queries.js'
 import type { View } from '../../store/view.js'
-import type { CallContext } from '../control/handlers.js'
 import type { ControlWorld } from '../control/world.js'
+import type { SpecWrite } from '../feature.js'
 import {
   choosePin,
   type Deployed,
@@ -37,11 +37,7 @@ const registryMs = { nothing: 20_000, pulled: 5_000, homemade: 1_500 }
 /** The rest of a call's deadline is left for writing the spec. */
 const shareOfDeadline = 0.8
 
-export type PinCall = Pick<CallContext, 'namespace' | 'deadlineMs'> & { readonly acceptMissingImage?: boolean | undefined }
-
-export async function pinImage(world: ImageWorld, given: ServiceSpec, call: PinCall): Promise<ServiceSpec> {
-  return (await findImagePin(world, given, call)).spec
-}
+type PinCall = Pick<SpecWrite['context'], 'namespace' | 'deadlineMs' | 'acceptMissingImage'>
 
 /**
  * Returns the spec unpinned if the tag cannot be resolved and no pinned version runs. Its tasks then report the reason.

@@ -1,16 +1,13 @@
 import { abortable } from '../../base/abort.js'
-import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
-import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import { type AcmeOptions, acmeSecretName, isWildcard } from '../../model/http-route.js'
 import type { Op } from '../../store/command.js'
 import { quotaOf } from '../../store/nouns/namespace/quotas.js'
 import { allRoutes } from '../../store/nouns/service/http-routes.js'
-import type { Store } from '../../store/store.js'
-import type { Keeper } from '../keepers/leadership.js'
+import { type KeeperLoop, type KeeperWorld, keeper, type Next } from '../keepers/keeper.js'
 import { newKey, type OrderWorld, orderCertificate } from './acme-order.js'
 import { pauseAfter, retryAfterMs } from './acme-retry.js'
 import { renewalMs } from './certificates.js'
@@ -18,13 +15,10 @@ import { challengeRecord, type DnsRecord, runDnsCommand } from './dns-command.js
 import { OrderBudget } from './order-budget.js'
 import { listProblems, type Proxies } from './proxies.js'
 
-export interface AcmeWorld {
+export interface AcmeWorld extends KeeperWorld {
   readonly acme?: AcmeOptions | undefined
-  readonly store: Pick<Store, 'view' | 'onChange' | 'submit'>
   readonly proxies: Proxies
-  readonly clock: Clock
   readonly random: Random
-  readonly logger: Logger
   seal(id: string, data: Uint8Array): Uint8Array
   open(id: string): Uint8Array | undefined
   /** Called after an order has failed. */
@@ -54,10 +48,9 @@ const patientRounds = 5
 const directoryLabel = 'skein.acme-directory'
 
 /** Orders and renews certificates, and stores them as secrets. Only the leader runs it, so each name is ordered once. */
-export class AcmeKeeper implements Keeper {
-  readonly name = 'acme'
+export class AcmeKeeper {
+  readonly loop: KeeperLoop
   readonly #world: AcmeWorld
-  readonly #stopping = new AbortController()
   readonly #failures = new Map<string, Failure>()
   /** The hosts that are due but wait for their namespace's budget, with that namespace. */
   readonly #spentOf = new Map<string, string>()
@@ -65,26 +58,15 @@ export class AcmeKeeper implements Keeper {
   readonly #asked = new Set<string>()
   #ordering: string | undefined
   readonly #budget = new OrderBudget()
-  #cancel: (() => void) | undefined
-  #unsubscribe: (() => void) | undefined
-  #work: Promise<void> = Promise.resolve()
 
   constructor(world: AcmeWorld) {
     this.#world = world
-  }
-
-  start(): void {
-    this.#unsubscribe = this.#world.store.onChange((changes) => {
-      if (changes.some((each) => each.kind === 'service' && each.type === 'set' && each.object.spec.routes)) this.#schedule(0)
+    this.loop = keeper(world, {
+      name: 'acme',
+      wakeOn: (change) => change.kind === 'service' && change.type === 'set' && change.object.spec.routes !== undefined,
+      gatherMs: 0,
+      round: () => this.#round(),
     })
-    if (this.#hosts().size > 0 || this.#read(recordSubject) !== undefined) this.#schedule(0)
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    this.#unsubscribe?.()
-    this.#cancel?.()
-    await this.#work
   }
 
   /** Why the last order for the host failed. */
@@ -107,19 +89,11 @@ export class AcmeKeeper implements Keeper {
     const lack = lackOf(this.#world.acme, host)
     if (lack !== undefined) return lack
     this.#asked.add(host)
-    this.#schedule(0)
+    this.loop.wake()
     return undefined
   }
 
-  #schedule(afterMs: number): void {
-    this.#cancel?.()
-    if (this.#stopping.signal.aborted) return
-    this.#cancel = this.#world.clock.after(afterMs, () => {
-      this.#work = this.#work.then(() => this.#round())
-    })
-  }
-
-  async #round(): Promise<void> {
+  async #round(): Promise<Next> {
     const { clock } = this.#world
     const hosts = this.#hosts()
     for (const host of this.#failures.keys()) if (!hosts.has(host)) this.#failures.delete(host)
@@ -128,7 +102,7 @@ export class AcmeKeeper implements Keeper {
     // An order may take minutes, so a namespace gets one in each round.
     const served = new Set<string>()
     for (const [host, namespace] of hosts) {
-      if (this.#stopping.signal.aborted || (namespace !== undefined && served.has(namespace))) continue
+      if (this.loop.signal.aborted || (namespace !== undefined && served.has(namespace))) continue
       if (Math.max(this.#dueMs(host), this.#allowedMs(namespace)) > clock.wallMs()) continue
       if (namespace !== undefined) this.#budget.note(namespace, clock.wallMs())
       if (namespace !== undefined) served.add(namespace)
@@ -138,7 +112,7 @@ export class AcmeKeeper implements Keeper {
       this.#asked.delete(host)
       await this.#removeRecord()
     }
-    this.#schedule(Math.max(pollMs, this.#planNext() - clock.wallMs()))
+    return { againMs: Math.max(pollMs, this.#planNext() - clock.wallMs()) }
   }
 
   /** Returns when the next order can begin, at the latest in an hour, and notes which hosts wait for a budget. */
@@ -185,7 +159,7 @@ export class AcmeKeeper implements Keeper {
     const limitMs = orderMs + (isWildcard(host) ? dnsTimeoutMs + dnsWaitMs : 0)
     const overdue = new AbortController()
     const cancel = clock.after(limitMs, () => overdue.abort())
-    const signal = AbortSignal.any([overdue.signal, this.#stopping.signal])
+    const signal = AbortSignal.any([overdue.signal, this.loop.signal])
     const versions = this.#versionsOf(host)
     let notBeforeMs = 0
     const limited = (retryAfter: unknown): void => {
@@ -202,7 +176,7 @@ export class AcmeKeeper implements Keeper {
       const why = overdue.signal.aborted ? `the order took longer than ${limitMs / 1000} s` : messageOf(error)
       const retryAtMs = Math.max(notBeforeMs, clock.wallMs() + pauseAfter(count))
       this.#failures.set(host, { count, why, retryAtMs, notBeforeMs, versions })
-      if (this.#stopping.signal.aborted) return
+      if (this.loop.signal.aborted) return
       logger.warn({ host, retryAt: new Date(retryAtMs).toISOString(), error: why }, 'could not get a certificate')
       this.#world.failed()
     } finally {
@@ -243,7 +217,7 @@ export class AcmeKeeper implements Keeper {
   /** A leader that stops leaves the record to the next leader, whose order may need the same value. */
   async #removeRecord(): Promise<void> {
     const { store, acme, logger } = this.#world
-    const { signal } = this.#stopping
+    const { signal } = this.loop
     const secret = store.view().secretByName(acmeSecretName(recordSubject))
     if (secret === undefined || acme?.dnsCommand === undefined) return
     // A user with the right to create secrets can write this one too. The command therefore gets only a well-formed challenge.
@@ -251,7 +225,7 @@ export class AcmeKeeper implements Keeper {
     try {
       // The command has logged its failure. Repeating it would hold up every later order.
       if (name && value) await this.#runDnsCommand('cleanup', { name, value }, signal).catch(() => undefined)
-      if (!signal.aborted) await store.submit([{ op: 'secret.remove', id: secret.id }], { by: this.name, signal })
+      if (!signal.aborted) await store.submit([{ op: 'secret.remove', id: secret.id }], { by: 'acme', signal })
     } catch (error) {
       logger.debug({ error: messageOf(error) }, 'the note of a DNS record could not be removed')
     }
@@ -277,7 +251,7 @@ export class AcmeKeeper implements Keeper {
     const ops: Op[] = old === undefined ? [] : [{ op: 'secret.remove', id: old.id }]
     ops.push({ op: 'secret.create', id, name, labels, sealed: seal(id, Buffer.from(pem)) })
     for (const user of users) ops.push({ op: 'service.certified', id: user })
-    await store.submit(ops, { by: this.name, signal: this.#stopping.signal })
+    await store.submit(ops, { by: 'acme', signal: this.loop.signal })
   }
 }
 

@@ -1,8 +1,5 @@
-import type { Clock } from '../../base/clock.js'
-import { deferred } from '../../base/deferred.js'
+import { abortable } from '../../base/abort.js'
 import { messageOf } from '../../base/errors.js'
-import type { Logger } from '../../base/logger.js'
-import { pause } from '../../base/pause.js'
 import { autoscaleDefaults, hasOnlyJobs } from '../../model/autoscale.js'
 import type { Service } from '../../model/service.js'
 import { countOp, decideCount, type History, scalableOf, whyNoWaking } from '../../orchestrator/index.js'
@@ -10,12 +7,10 @@ import type { Op } from '../../store/command.js'
 import type { Store } from '../../store/store.js'
 import type { Proxies } from '../http/proxies.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
-import type { Keeper } from './leadership.js'
+import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from './keeper.js'
 
-interface AutoscalerWorld {
-  readonly store: Pick<Store, 'view' | 'time' | 'onChange' | 'submit'>
-  readonly clock: Clock
-  readonly logger: Logger
+interface AutoscalerWorld extends KeeperWorld {
+  readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
   readonly proxies: Pick<Proxies, 'askAll'>
   readonly usage: Pick<UsageWatch, 'of' | 'unreported'>
 }
@@ -37,48 +32,29 @@ const roundMs = 500
 const sleepHoldMs = 10_000
 
 /** Lets `orchestrator/autoscale` decide about every service with `autoscale`, and writes the counts. */
-export class Autoscaler implements Keeper {
-  readonly name = 'autoscaler'
+export class Autoscaler {
+  readonly loop: KeeperLoop
   readonly #world: AutoscalerWorld
-  readonly #stopping = new AbortController()
   /** By service id. */
   #followed = new Map<string, Followed>()
-  #woken = deferred()
-  #isAsking = false
 
   constructor(world: AutoscalerWorld) {
     this.#world = world
-  }
-
-  start(): void {
-    const unlisten = this.#world.store.onChange((changes) => {
-      if (
-        changes.length === 0 ||
-        changes.some((change) => change.kind === 'service' && change.type === 'set' && change.object.autoscaled)
-      )
-        this.#woken.resolve()
+    this.loop = keeper(world, {
+      name: 'autoscaler',
+      wakeOn: (change) => change.kind === 'service' && change.type === 'set' && change.object.autoscaled !== undefined,
+      round: (round) => this.round(round),
     })
-    void this.#run().finally(unlisten)
   }
 
-  /** Does not wait for commands under way, which the store skips if they are outdated. */
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    this.#woken.resolve()
-  }
-
-  async #run(): Promise<void> {
-    const { store, clock } = this.#world
-    const { signal } = this.#stopping
-    while (!signal.aborted) {
-      this.#woken = deferred()
-      const services = [...store.view().services()].filter(({ autoscaled }) => autoscaled !== undefined)
-      this.#followed = new Map(
-        services.map(({ id }) => [id, this.#followed.get(id) ?? { maySleep: false, askAtMs: 0, isWriting: false }]),
-      )
-      if (services.length > 0) this.#decide(services)
-      await (services.length === 0 ? this.#woken.promise : pause(clock, roundMs, signal))
-    }
+  round({ view }: Round): Next {
+    const services = [...view.services()].filter(({ autoscaled }) => autoscaled !== undefined)
+    this.#followed = new Map(
+      services.map(({ id }) => [id, this.#followed.get(id) ?? { maySleep: false, askAtMs: 0, isWriting: false }]),
+    )
+    if (services.length === 0) return undefined
+    this.#decide(services)
+    return { restMs: roundMs }
   }
 
   #decide(services: readonly Service[]): void {
@@ -100,12 +76,11 @@ export class Autoscaler implements Keeper {
         void this.#write(followed, countOp(service, 0, `asleep after ${downAfterMsOf(service) / 1_000} s without a job`))
       else if (maySleep && (nowMs >= followed.askAtMs || followed.askedVersion !== service.version)) sleepy.push(service)
     }
-    if (sleepy.length > 0 && !this.#isAsking) void this.#putToSleep(sleepy)
+    if (sleepy.length > 0) this.loop.spawn('sleep', () => abortable(this.#putToSleep(sleepy), this.loop.signal, 'sleep'))
   }
 
   /** The proxies hold new clients from their last answer on. Otherwise a client could still reach a task that then stops. */
   async #putToSleep(sleepy: readonly Service[]): Promise<void> {
-    this.#isAsking = true
     const held = await this.#idleOf(sleepy, 0)
     const writes = (await this.#idleOf(held, sleepHoldMs)).map((service) => {
       const followed = this.#followed.get(service.id)
@@ -116,7 +91,6 @@ export class Autoscaler implements Keeper {
     const view = this.#world.store.view()
     const awake = held.filter(({ id }) => view.service(id)?.autoscaled?.replicas !== 0)
     await this.#idleOf(awake, 0)
-    this.#isAsking = false
   }
 
   /** Gossip is seconds old, and a connection that has opened since must not be cut. So every proxy is asked. */
@@ -139,7 +113,7 @@ export class Autoscaler implements Keeper {
   /** One command for each service, so that a refusal by a quota holds no other service back. */
   async #write(followed: Followed, op: Op): Promise<void> {
     const { store, logger } = this.#world
-    const { signal } = this.#stopping
+    const { signal } = this.loop
     if (followed.isWriting || signal.aborted) return
     followed.isWriting = true
     try {

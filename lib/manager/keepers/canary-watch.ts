@@ -1,6 +1,4 @@
-import type { Clock } from '../../base/clock.js'
-import { deferred } from '../../base/deferred.js'
-import { pause } from '../../base/pause.js'
+import { abortable } from '../../base/abort.js'
 import { type CanaryReport, openCanaryOf, periodOf, promotionAtMs, type RequestCount } from '../../model/canary.js'
 import { trafficFault } from '../../model/canary-traffic.js'
 import { isUnderWay } from '../../model/rollout.js'
@@ -8,12 +6,13 @@ import type { Service } from '../../model/service.js'
 import type { Traffic } from '../../orchestrator/index.js'
 import type { Store } from '../../store/store.js'
 import type { Proxies } from '../http/proxies.js'
-import type { Keeper } from './leadership.js'
+import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from './keeper.js'
 
-interface CanaryWatchWorld {
-  readonly store: Pick<Store, 'view' | 'time' | 'onChange'>
-  readonly clock: Clock
+interface CanaryWatchWorld extends KeeperWorld {
+  readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
   readonly proxies: Pick<Proxies, 'askAll'>
+  /** Called after each round whose counts may end a canary. */
+  replan(): void
 }
 
 interface Counted {
@@ -26,56 +25,30 @@ interface Counted {
 const roundMs = 1_000
 
 /** Collects the proxies' counts of requests while any service has a canary. The planner judges them. */
-export class CanaryWatch implements Keeper {
-  readonly name = 'canaries'
+export class CanaryWatch {
+  readonly loop: KeeperLoop
   readonly #world: CanaryWatchWorld
-  readonly #stopping = new AbortController()
-  readonly #listeners = new Set<() => void>()
   /** By service id. */
   #counted = new Map<string, Counted>()
-  #woken = deferred()
 
   constructor(world: CanaryWatchWorld) {
     this.#world = world
-  }
-
-  start(): void {
-    const unlisten = this.#world.store.onChange((changes) => {
-      if (changes.some((change) => change.kind === 'service' && change.type === 'set' && isCounted(change.object)))
-        this.#woken.resolve()
+    this.loop = keeper(world, {
+      name: 'canaries',
+      wakeOn: (change) => change.kind === 'service' && change.type === 'set' && isCounted(change.object),
+      round: (round) => this.#round(round),
     })
-    void this.#run().finally(unlisten)
   }
 
-  /** Does not wait for the answers of a round, which writes nothing. */
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    this.#counted = new Map()
-    this.#woken.resolve()
+  trafficOf(service: string): Traffic | undefined {
+    return this.#counted.get(service)?.traffic
   }
 
-  readonly trafficOf = (service: string): Traffic | undefined => this.#counted.get(service)?.traffic
-
-  /** Calls the listener after each round whose counts may end a canary. Returns a function that unsubscribes. */
-  onChange(listener: () => void): () => void {
-    this.#listeners.add(listener)
-    return () => this.#listeners.delete(listener)
-  }
-
-  async #run(): Promise<void> {
-    const { store, clock } = this.#world
-    const { signal } = this.#stopping
-    while (!signal.aborted) {
-      this.#woken = deferred()
-      const services = [...store.view().services()].filter(isCounted)
-      this.#counted = services.length === 0 ? new Map() : await this.#count(services)
-      if (services.length === 0) await this.#woken.promise
-      else {
-        if (services.some((service) => isDecisive(service, this.trafficOf(service.id))))
-          for (const listener of this.#listeners) listener()
-        await pause(clock, roundMs, signal)
-      }
-    }
+  async #round({ view, signal }: Round): Promise<Next> {
+    const services = [...view.services()].filter(isCounted)
+    this.#counted = services.length === 0 ? new Map() : await abortable(this.#count(services), signal, 'canaries')
+    if (services.some((service) => isDecisive(service, this.trafficOf(service.id)))) this.#world.replan()
+    return services.length === 0 ? undefined : { restMs: roundMs }
   }
 
   /** A node that does not answer keeps its last counts. */

@@ -1,7 +1,4 @@
-import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
-import type { Logger } from '../../base/logger.js'
-import { pause } from '../../base/pause.js'
 import { disksLevel, filledDiskMessage } from '../../model/disk.js'
 import { softwareOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
@@ -17,12 +14,10 @@ import { bindingsByNode, measuredOps } from '../disks/sizes.js'
 import type { Engines } from '../engines/engines.js'
 import { explainOps } from '../volumes/admit.js'
 import { askWithinMs } from '../volumes/passes.js'
-import type { Keeper } from './leadership.js'
+import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from './keeper.js'
 
-interface DiskWorld {
+interface DiskWorld extends KeeperWorld {
   readonly store: Store
-  readonly clock: Clock
-  readonly logger: Logger
   readonly engines: Engines
 }
 
@@ -36,67 +31,38 @@ const gatherMs = 50
 const foundAtOnceMax = 100
 
 /** Keeps the recorded sizes and the list of copies in step with the engines. A node that does not answer changes nothing. */
-export class DiskKeeper implements Keeper {
-  readonly name = 'disks'
+export class DiskKeeper {
+  readonly loop: KeeperLoop
   readonly #world: DiskWorld
-  readonly #stopping = new AbortController()
-  #sleep = new AbortController()
-  #loop: Promise<void> = Promise.resolve()
   /** By chore and node: when it last began, and for which state of the tables. */
   readonly #visits = new Map<string, { readonly atMs: number; readonly state: string }>()
-  readonly #running = new Map<string, Promise<void>>()
 
   constructor(world: DiskWorld) {
     this.#world = world
-  }
-
-  start(): void {
-    const { store } = this.#world
-    const undo = [
-      store.onWrite(['spare', 'namespace', 'disk'], () => this.#sleep.abort()),
-      store.onChange((changes) => {
-        for (const change of changes) this.#notice(change)
-      }),
-    ]
-    this.#loop = this.#run().finally(() => {
-      for (const each of undo) each()
+    this.loop = keeper(world, {
+      name: 'disks',
+      wakeOn: (change) => this.#notice(change),
+      subscribe: (wake) => [world.store.onWrite(['spare', 'namespace', 'disk'], wake)],
+      gatherMs,
+      round: (round) => this.#round(round),
     })
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    this.#sleep.abort()
-    await Promise.all([this.#loop, ...this.#running.values()])
+  #notice(change: Change): boolean {
+    const hasFilled = change.kind === 'task' && change.type === 'set' && change.object.message.includes(filledDiskMessage)
+    if (hasFilled) this.#visits.delete(`sizes ${change.object.node}`)
+    return hasFilled || change.kind === 'node' || change.kind === 'cluster'
   }
 
-  #notice(change: Change): void {
-    if (change.kind === 'node' || change.kind === 'cluster') this.#sleep.abort()
-    if (change.kind !== 'task' || change.type !== 'set' || !change.object.message.includes(filledDiskMessage)) return
-    this.#visits.delete(`sizes ${change.object.node}`)
-    this.#sleep.abort()
-  }
-
-  async #run(): Promise<void> {
-    const { store, clock } = this.#world
-    const { signal } = this.#stopping
-    while (!signal.aborted) {
-      this.#sleep = new AbortController()
-      if (knowsDisks(store.view())) this.#round()
-      await pause(clock, roundMs, this.#sleep.signal)
-      await pause(clock, gatherMs, signal)
-    }
-  }
-
-  #round(): void {
-    const { store, engines } = this.#world
-    const view = store.view()
+  #round({ view }: Round): Next {
+    if (!knowsDisks(view)) return undefined
     const bindings = bindingsByNode(view)
     const copies = new Map<string | undefined, string>()
     for (const spare of view.spares()) {
       const node = nodeOfSpare(view, spare)?.id
       copies.set(node, `${copies.get(node) ?? view.namespaceCount()} ${spare.id} ${spare.expiresAtMs}`)
     }
-    for (const node of engines.nodes()) {
+    for (const node of this.#world.engines.nodes()) {
       const { id, stateAtMs } = node
       const names = bindings.get(id) ?? []
       this.#visit(`copies ${id}`, `${stateAtMs} ${copies.get(id)}`, slowRoundMs, () => this.#compareCopies(node))
@@ -110,37 +76,35 @@ export class DiskKeeper implements Keeper {
       if (view.node(node) === undefined)
         this.#visit(`sizes ${node}`, '', roundMs, () => {
           const gone = view.disk(node)?.sizes.map(({ name }) => name) ?? []
-          return this.#submit([{ op: 'disk.measured', node, changed: [], gone, holds: [] }])
+          return this.loop.submit([{ op: 'disk.measured', node, changed: [], gone, holds: [] }])
         })
     for (const [key, { atMs }] of this.#visits) if (this.#world.clock.now() - atMs > slowRoundMs) this.#visits.delete(key)
+    return { againMs: roundMs + gatherMs }
   }
 
   /** Begins the chore if it is due or `state` has changed. A slow node holds up no other. */
   #visit(key: string, state: string, everyMs: number, chore: () => Promise<void>): void {
     const { clock, logger } = this.#world
     const last = this.#visits.get(key)
-    if (this.#running.has(key) || (last?.state === state && clock.now() - last.atMs < everyMs)) return
-    this.#visits.set(key, { atMs: clock.now(), state })
+    if (last?.state === state && clock.now() - last.atMs < everyMs) return
     const failed = (error: unknown): void => {
       logger.debug({ chore: key, error: messageOf(error) }, "a node's disk could not be checked")
       // The first question after a change must not be lost for a whole slow round.
       if (last?.state !== state) this.#visits.set(key, { atMs: clock.now() - everyMs + roundMs, state })
     }
-    this.#running.set(
-      key,
-      chore()
-        .catch(failed)
-        .finally(() => this.#running.delete(key)),
-    )
+    this.loop.spawn(key, () => {
+      this.#visits.set(key, { atMs: clock.now(), state })
+      return chore().catch(failed)
+    })
   }
 
   async #compareCopies(record: Node): Promise<void> {
     const { store, engines } = this.#world
-    const [{ signal }, { id: node }] = [this.#stopping, record]
+    const [{ signal }, { id: node }] = [this.loop, record]
     const before = [...store.view().spares()]
     const inventory = { node, before, volumes: await engines.ask(node, 'listVolumes', {}, askWithinMs, signal) }
     const gone = goneSpares(store.view(), inventory).map(({ id }): Op => ({ op: 'spare.forget', id }))
-    await this.#submit([...gone, ...foundOps(store.view(), inventory).slice(0, foundAtOnceMax)])
+    await this.loop.submit([...gone, ...foundOps(store.view(), inventory).slice(0, foundAtOnceMax)])
     for (const note of measures(record) ? missingNotes(store.view(), inventory) : [])
       await engines.ask(node, 'noteCopy', note, askWithinMs, signal)
     for (const name of strayNotes(store.view(), inventory)) await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
@@ -150,20 +114,16 @@ export class DiskKeeper implements Keeper {
     const { store, engines } = this.#world
     const isAwaited = [...store.view().disks()].some(({ holds }) => holds.length > 0)
     const question = { sources: bindings.map(sourceOf), clusters: lineageOf(store.view()), isAwaited }
-    const report = await engines.ask(node, 'measureData', question, askWithinMs, this.#stopping.signal)
-    await this.#submit(measuredOps(store.view(), node, bindings, report, store.time.now()))
+    const report = await engines.ask(node, 'measureData', question, askWithinMs, this.loop.signal)
+    await this.loop.submit(measuredOps(store.view(), node, bindings, report, store.time.now()))
     // The node itself holds these tasks back, and cannot say why.
     const waiting = report.fillers.length === 0 ? [] : [...store.view().tasksOfNode(node)]
-    await this.#submit(
+    await this.loop.submit(
       waiting.flatMap((task) => {
         const why = task.observed === 'preparing' ? holdWhy(store.view(), task, 'disk') : undefined
         return why === undefined ? [] : explainOps(store.view(), task, why)
       }),
     )
-  }
-
-  async #submit(ops: readonly Op[]): Promise<void> {
-    if (ops.length > 0) await this.#world.store.submit(ops, { by: 'leader', signal: this.#stopping.signal })
   }
 }
 

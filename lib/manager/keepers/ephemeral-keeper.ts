@@ -1,16 +1,12 @@
-import type { Clock } from '../../base/clock.js'
-import { messageOf } from '../../base/errors.js'
-import type { Logger } from '../../base/logger.js'
 import { isEphemeralWorker, type Node } from '../../model/node.js'
 import { isRestoredNode } from '../../model/restored-node.js'
 import { missedForMs } from '../../orchestrator/index.js'
 import type { Store } from '../../store/store.js'
+import { type KeeperWorld, keeper } from './keeper.js'
 import type { Keeper } from './leadership.js'
 
-export interface EphemeralKeeperWorld {
-  readonly store: Pick<Store, 'view' | 'submit' | 'time'>
-  readonly clock: Clock
-  readonly logger: Logger
+interface EphemeralKeeperWorld extends KeeperWorld {
+  readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
   /** Milliseconds since this leader last had contact with the node, on its monotonic clock. */
   silence(node: string): number
 }
@@ -20,45 +16,24 @@ export const shownMs = 24 * 3_600_000
 const lookMs = 600_000
 
 /** Deletes long-dead workers that had no data directory. Each restart creates a new node, so their records would pile up. */
-export class EphemeralKeeper implements Keeper {
-  readonly name = 'ephemeral nodes'
-  readonly #world: EphemeralKeeperWorld
-  #cancel: (() => void) | undefined
-  #work: Promise<void> = Promise.resolve()
-
-  constructor(world: EphemeralKeeperWorld) {
-    this.#world = world
-  }
-
-  start(): void {
-    this.#work = this.#look()
-    this.#cancel = this.#world.clock.after(lookMs, () => this.start())
-  }
-
-  async stop(): Promise<void> {
-    this.#cancel?.()
-    await this.#work
-  }
-
-  /** Never rejects. The next pass finds any nodes that could not be deleted. */
-  async #look(): Promise<void> {
-    const { store, logger, silence } = this.#world
-    const nowMs = store.time.now()
-    const isOld = ({ stateAtMs }: Node): boolean => stateAtMs + shownMs <= nowMs
-    const gone = [...store.view().nodes()].filter(
-      (node) =>
-        isEphemeralWorker(node) &&
-        !isRestoredNode(node) &&
-        node.state === 'down' &&
-        isOld(node) &&
-        silence(node.id) >= missedForMs,
-    )
-    if (gone.length === 0) return
-    try {
-      await store.submit([{ op: 'nodes.forget', nodes: gone.map(({ id }) => id) }], { by: 'leader' })
-      logger.info({ nodes: gone.map(({ name }) => name) }, 'workers without a directory, down for a day, are forgotten')
-    } catch (error) {
-      logger.warn({ error: messageOf(error) }, 'workers that are gone could not be forgotten; trying again')
-    }
-  }
+export function ephemeralKeeper(world: EphemeralKeeperWorld): Keeper {
+  const { store, logger, silence } = world
+  const isGone = (node: Node): boolean =>
+    isEphemeralWorker(node) &&
+    !isRestoredNode(node) &&
+    node.state === 'down' &&
+    node.stateAtMs + shownMs <= store.time.now() &&
+    silence(node.id) >= missedForMs
+  return keeper(world, {
+    name: 'ephemeral nodes',
+    retryMs: lookMs,
+    async round({ view }) {
+      const gone = [...view.nodes()].filter(isGone)
+      if (gone.length > 0) {
+        await store.submit([{ op: 'nodes.forget', nodes: gone.map(({ id }) => id) }], { by: 'leader' })
+        logger.info({ nodes: gone.map(({ name }) => name) }, 'workers without a directory, down for a day, are forgotten')
+      }
+      return { againMs: lookMs }
+    },
+  })
 }

@@ -1,23 +1,16 @@
-import type { Clock } from '../../base/clock.js'
-import { deferred } from '../../base/deferred.js'
 import { messageOf } from '../../base/errors.js'
-import type { Logger } from '../../base/logger.js'
-import { pause, settlesWithin } from '../../base/pause.js'
+import { settlesWithin } from '../../base/pause.js'
 import { clipped, type EventFacts } from '../../model/event.js'
 import { isUnready } from '../../model/health.js'
 import { levelOf } from '../../model/level.js'
 import { inNamespace, namespaceOf } from '../../model/namespace.js'
 import { type Task, taskId, wasDisplaced } from '../../model/task.js'
 import type { Change } from '../../store/changes.js'
-import type { Store } from '../../store/store.js'
 import { serviceNameOf } from '../control/present.js'
 import type { ControlWorld } from '../control/world.js'
-import type { Keeper } from './leadership.js'
+import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from './keeper.js'
 
-interface EventRecorderWorld extends Pick<ControlWorld, 'agentLogs'> {
-  readonly store: Pick<Store, 'view' | 'submit' | 'onChange'>
-  readonly clock: Clock
-  readonly logger: Logger
+interface EventRecorderWorld extends KeeperWorld, Pick<ControlWorld, 'agentLogs'> {
   readonly node: string
   readonly term: number
 }
@@ -41,39 +34,24 @@ const linesMax = 10
 const linesWithinMs = 2_000
 
 /** Records the events that apply cannot derive: this leader's election, failed tasks with their last output, and changes of readiness. */
-export class EventRecorder implements Keeper {
-  readonly name = 'events'
+export class EventRecorder {
+  readonly loop: KeeperLoop
   readonly #world: EventRecorderWorld
-  readonly #stopping = new AbortController()
   /** By service id, the longest waiting first. */
   readonly #failures = new Map<string, Failures>()
-  #woken = deferred()
-  #work: Promise<void> = Promise.resolve()
+  #isElectionRecorded = false
 
   constructor(world: EventRecorderWorld) {
     this.#world = world
+    this.loop = keeper(world, { name: 'events', wakeOn: (change) => this.#notice(change), round: (round) => this.#round(round) })
   }
 
-  start(): void {
-    const unlisten = this.#world.store.onChange((changes) => {
-      for (const change of changes) this.#notice(change)
-    })
-    this.#work = this.#run().finally(unlisten)
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    this.#woken.resolve()
-    await this.#work
-  }
-
-  #notice(change: Change): void {
-    if (change.kind === 'cluster') this.#woken.resolve()
-    if (change.kind !== 'task' || change.type !== 'set') return
+  #notice(change: Change): boolean {
+    if (change.kind !== 'task' || change.type !== 'set') return change.kind === 'cluster'
     const { object: task, was } = change
     const hasFailed = (task.observed === 'failed' || task.observed === 'rejected') && task.observed !== was?.observed
     const changesReadiness = task.observed === 'running' && was?.observed === 'running' && isUnready(task) !== isUnready(was)
-    if (!(hasFailed || changesReadiness) || wasDisplaced(task) || !this.#isSupported) return
+    if (!(hasFailed || changesReadiness) || wasDisplaced(task) || !this.#isSupported) return false
     const service = serviceNameOf(this.#world.store.view(), task)
     const failures = this.#failures.get(task.service) ?? {
       service,
@@ -84,7 +62,7 @@ export class EventRecorder implements Keeper {
     if (failures.first.length < tasksPerService) failures.first.push(task)
     else failures.more.set(summaryActionOf(task), (failures.more.get(summaryActionOf(task)) ?? 0) + 1)
     this.#failures.set(task.service, failures)
-    this.#woken.resolve()
+    return true
   }
 
   #namespaceIdOf(task: Task): string | undefined {
@@ -95,27 +73,19 @@ export class EventRecorder implements Keeper {
     return levelOf(this.#world.store.view().cluster) >= 3
   }
 
-  async #run(): Promise<void> {
-    const { store, clock, node, term } = this.#world
-    if (!(await this.#until(() => this.#isSupported))) return
-    await this.#add([{ kind: 'leader', action: 'elected', name: store.view().node(node)?.name ?? node, detail: `term ${term}` }])
-    while (await this.#until(() => this.#failures.size > 0)) {
-      const round = [...this.#failures].slice(0, servicesPerRound)
-      for (const [service] of round) this.#failures.delete(service)
-      const events = await Promise.all(round.map(([, failures]) => this.#describe(failures)))
-      const isCurrent = round.map(([, { first, namespaceId }]) => this.#namespaceIdOf(first[0] as Task) === namespaceId)
-      await this.#add(events.filter((_, at) => isCurrent[at]).flat())
-      await pause(clock, roundMs, this.#stopping.signal)
+  async #round({ view, signal }: Round): Promise<Next> {
+    const { node, term } = this.#world
+    if (this.#isSupported && !this.#isElectionRecorded) {
+      this.#isElectionRecorded = true
+      await this.#add([{ kind: 'leader', action: 'elected', name: view.node(node)?.name ?? node, detail: `term ${term}` }])
     }
-  }
-
-  /** Resolves with false if the keeper stops first. */
-  async #until(holds: () => boolean): Promise<boolean> {
-    while (!this.#stopping.signal.aborted && !holds()) {
-      this.#woken = deferred()
-      await this.#woken.promise
-    }
-    return !this.#stopping.signal.aborted
+    if (this.#failures.size === 0 || signal.aborted) return undefined
+    const due = [...this.#failures].slice(0, servicesPerRound)
+    for (const [service] of due) this.#failures.delete(service)
+    const events = await Promise.all(due.map(([, failures]) => this.#describe(failures)))
+    const isCurrent = due.map(([, { first, namespaceId }]) => this.#namespaceIdOf(first[0] as Task) === namespaceId)
+    await this.#add(events.filter((_, at) => isCurrent[at]).flat())
+    return { restMs: roundMs }
   }
 
   async #describe({ service, first, more }: Failures): Promise<readonly EventFacts[]> {
@@ -143,7 +113,7 @@ export class EventRecorder implements Keeper {
   async #lastLines(task: Task): Promise<readonly string[]> {
     const { clock, agentLogs } = this.#world
     const over = new AbortController()
-    const signal = AbortSignal.any([over.signal, this.#stopping.signal])
+    const signal = AbortSignal.any([over.signal, this.loop.signal])
     const lines: string[] = []
     const read = async (node: string): Promise<void> => {
       for await (const { text } of agentLogs(node, taskId(task), { follow: false, tail: linesMax }, signal)) {
@@ -155,13 +125,10 @@ export class EventRecorder implements Keeper {
     return lines
   }
 
-  async #add(events: readonly EventFacts[]): Promise<void> {
-    const { store, logger } = this.#world
-    try {
-      await store.submit([{ op: 'events.add', events }], { by: 'leader', signal: this.#stopping.signal })
-    } catch (error) {
-      logger.debug({ error: messageOf(error) }, 'events could not be recorded')
-    }
+  /** Does not retry, because a command with an unknown outcome would record its events twice. */
+  #add(events: readonly EventFacts[]): Promise<void> {
+    const failed = (error: unknown): void => this.#world.logger.debug({ error: messageOf(error) }, 'events could not be recorded')
+    return this.loop.submit([{ op: 'events.add', events }]).catch(failed)
   }
 }
 

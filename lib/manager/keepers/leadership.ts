@@ -1,8 +1,10 @@
 import { messageOf } from '../../base/errors.js'
+import type { KeeperHealth } from './health.js'
 
 /** Work that runs only on the leader. A keeper starts when leadership is gained and stops when it is lost. */
 export interface Keeper {
   readonly name: string
+  readonly health?: KeeperHealth
   start(): void
   stop(): Promise<void>
 }

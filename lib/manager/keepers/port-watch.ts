@@ -1,24 +1,21 @@
-import { setMaxListeners } from 'node:events'
-import type { Clock } from '../../base/clock.js'
+import { abortable } from '../../base/abort.js'
 import { type Deferred, deferred } from '../../base/deferred.js'
 import { messageOf } from '../../base/errors.js'
-import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Node } from '../../model/node.js'
 import type { TaskPort } from '../../model/port.js'
 import type { Service } from '../../model/service.js'
 import { type Task, taskId } from '../../model/task.js'
 import { type Arrival, arrivalOps, arrivalsOf, opsAfterProbe, type PortProbe, portProbeOf } from '../../orchestrator/index.js'
+import type { Change } from '../../store/changes.js'
 import type { Op } from '../../store/command.js'
 import type { Store } from '../../store/index.js'
 import { portWaitOf } from '../../store/nouns/service/port-wait.js'
 import type { Proxies } from '../http/proxies.js'
-import type { Keeper } from './leadership.js'
+import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from './keeper.js'
 
-interface PortWatchWorld {
-  readonly store: Pick<Store, 'view' | 'time' | 'onChange' | 'submit'>
-  readonly clock: Clock
-  readonly logger: Logger
+interface PortWatchWorld extends KeeperWorld {
+  readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
   readonly proxies: Pick<Proxies, 'ask'>
 }
 
@@ -28,55 +25,53 @@ const gatherMs = 50
 const arrivalMs = 200
 
 /** Connects to the routed ports of unproven versions and moved tasks until they accept. A silent node delays only its own services. */
-export class PortWatch implements Keeper {
-  readonly name = 'ports'
+export class PortWatch {
+  readonly loop: KeeperLoop
   readonly #world: PortWatchWorld
-  readonly #stopping = new AbortController()
   /** By the id of each followed service. Resolves when the service, one of its tasks or a node changes. */
   readonly #changed = new Map<string, Deferred<void>>()
-  #unlisten: (() => void) | undefined
+  /** The ids of the services to follow from the next round on. */
+  readonly #due = new Set<string>()
 
   constructor(world: PortWatchWorld) {
     this.#world = world
-    setMaxListeners(0, this.#stopping.signal)
-  }
-
-  start(): void {
-    this.#unlisten = this.#world.store.onChange((changes) => {
-      if (changes.length === 0) this.#noticeAll()
-      for (const change of changes) {
-        if (change.kind === 'cluster') this.#noticeAll()
-        else if (change.kind === 'node') this.#wakeAll()
-        else if (change.kind === 'service') this.#notice((change.type === 'set' ? change.object : change.was).id)
-        else if (change.kind === 'task' && change.type === 'set') this.#notice(change.object.service)
-      }
-    })
+    this.loop = keeper(world, { name: 'ports', wakeOn: (change) => this.#notice(change), round: (round) => this.#round(round) })
     this.#noticeAll()
   }
 
-  /** Does not wait for probes under way, whose answers are dropped. */
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    this.#unlisten?.()
-    this.#wakeAll()
-  }
-
-  #wakeAll(): void {
-    for (const changed of this.#changed.values()) changed.resolve()
+  #notice(change: Change): boolean {
+    if (change.kind === 'cluster') this.#noticeAll()
+    else if (change.kind === 'node') for (const changed of this.#changed.values()) changed.resolve()
+    else if (change.kind === 'service') this.#noticeService((change.type === 'set' ? change.object : change.was).id)
+    else if (change.kind === 'task' && change.type === 'set') this.#noticeService(change.object.service)
+    return this.#due.size > 0
   }
 
   #noticeAll(): void {
-    for (const { id } of this.#world.store.view().services()) this.#notice(id)
+    for (const { id } of this.#world.store.view().services()) this.#noticeService(id)
   }
 
-  #notice(id: string): void {
+  #noticeService(id: string): void {
     const spec = this.#world.store.view().service(id)?.spec
     if (this.#changed.has(id)) this.#changed.get(id)?.resolve()
-    else if (spec?.routes !== undefined || spec?.ports !== undefined) void this.#follow(id)
+    else if (spec?.routes !== undefined || spec?.ports !== undefined) this.#due.add(id)
+  }
+
+  /** A stop does not wait for probes under way. A service stays due while its last job is still ending, and after an error. */
+  #round({ spawn, signal }: Round): Next {
+    for (const id of this.#due)
+      spawn(id, async () => {
+        this.#due.delete(id)
+        await abortable(this.#follow(id), signal, 'probe').catch((error: unknown) => {
+          this.#due.add(id)
+          throw error
+        })
+      })
+    return this.#due.size > 0 ? { againMs: 0 } : undefined
   }
 
   async #follow(id: string): Promise<void> {
-    const [{ store, clock }, { signal }] = [this.#world, this.#stopping]
+    const [{ store, clock }, { signal }] = [this.#world, this.loop]
     for (let round = 0; !signal.aborted; round++) {
       const changed = deferred()
       this.#changed.set(id, changed)
@@ -104,7 +99,7 @@ export class PortWatch implements Keeper {
   }
 
   async #write(ops: readonly Op[]): Promise<void> {
-    const [{ store, logger }, { signal }] = [this.#world, this.#stopping]
+    const [{ store, logger }, { signal }] = [this.#world, this.loop]
     try {
       if (ops.length > 0 && !signal.aborted) await store.submit(ops, { by: 'leader', signal })
     } catch (error) {

@@ -1,6 +1,5 @@
-import { deferred } from '../../base/deferred.js'
+import { whenAborted } from '../../base/abort.js'
 import { messageOf } from '../../base/errors.js'
-import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import { legIdsOf } from '../../model/restore.js'
 import { withoutScopes } from '../../model/scope.js'
@@ -10,7 +9,7 @@ import { nodeOfSpare } from '../../store/nouns/transfer/queries.js'
 import { askWithinMs, finish, Hopeless, type PassWorld, prepare, runPass, submitAll } from '../volumes/passes.js'
 import { placesOf } from '../volumes/places.js'
 import { mayBeSame } from '../volumes/verdict.js'
-import type { Keeper } from './leadership.js'
+import { type KeeperLoop, type KeeperWorld, keeper, type Round } from './keeper.js'
 
 /** Between the passes of a transfer whose tasks may not stop yet. */
 const refreshMs = 15_000
@@ -18,59 +17,35 @@ const discardWithinMs = 600_000
 const discardPauseMaxMs = 60_000
 
 /** Lets the nodes do the work of transfers, and delete the spare copies that are dropped. The planner decides the phases. */
-export class TransferKeeper implements Keeper {
-  readonly name = 'transfers'
-  readonly #world: PassWorld & { readonly logger: Logger }
-  readonly #stopping = new AbortController()
-  readonly #loops = new Map<string, Promise<void>>()
-  /** Each loop's present step, with what makes it pointless. */
+export class TransferKeeper {
+  readonly loop: KeeperLoop
+  readonly #world: PassWorld & KeeperWorld
+  /** Each transfer's present step, with what makes it pointless. */
   readonly #steps = new Map<AbortController, () => boolean>()
-  #undo: (() => void)[] = []
 
-  constructor(world: PassWorld & { readonly logger: Logger }) {
+  constructor(world: PassWorld & KeeperWorld) {
     this.#world = world
+    this.loop = keeper(world, {
+      name: 'transfers',
+      wakeOn: ['node'],
+      subscribe: (wake) => [world.store.onWrite(['transfer', 'spare'], wake)],
+      round: (round) => this.#round(round),
+    })
+    whenAborted(this.loop.signal, () => {
+      for (const step of this.#steps.keys()) step.abort()
+    })
   }
 
-  start(): void {
-    const { store } = this.#world
-    const look = (): void => this.#look()
-    this.#undo = [
-      store.onWrite(['transfer', 'spare'], look),
-      store.onChange((changes) => changes.some(({ kind }) => kind === 'node') && look()),
-    ]
-    look()
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    for (const undo of this.#undo) undo()
-    for (const step of this.#steps.keys()) step.abort()
-    await Promise.all(this.#loops.values())
-  }
-
-  #look(): void {
-    const view = this.#world.store.view()
+  #round({ view, spawn }: Round): void {
     for (const [step, isPointless] of this.#steps) if (isPointless()) step.abort()
-    for (const transfer of view.transfers())
-      if (isActive(transfer)) this.#loop(`transfer ${transfer.id}`, () => this.#tend(transfer))
-    for (const spare of view.spares()) if (spare.isDropped) this.#loop(`spare ${spare.id}`, () => this.#discard(spare))
-  }
-
-  /** The loop begins in a later turn, because the store calls its listeners while it applies a command. */
-  #loop(key: string, run: () => Promise<void>): void {
-    if (this.#loops.has(key) || this.#stopping.signal.aborted) return
-    const begin = deferred()
-    this.#loops.set(
-      key,
-      begin.promise.then(run).finally(() => this.#loops.delete(key)),
-    )
-    begin.resolve()
+    for (const transfer of view.transfers()) if (isActive(transfer)) spawn(`transfer ${transfer.id}`, () => this.#tend(transfer))
+    for (const spare of view.spares()) if (spare.isDropped) spawn(`spare ${spare.id}`, () => this.#discard(spare))
   }
 
   async #tend(first: Transfer): Promise<void> {
     const { id, from, to } = first
     const { store, clock, engines } = this.#world
-    const { signal: stopping } = this.#stopping
+    const { signal: stopping } = this.loop
     const count = { passes: 0, errors: 0 }
     for (let transfer = store.view().transfer(id); transfer && isActive(transfer); transfer = store.view().transfer(id)) {
       if (stopping.aborted) return
@@ -115,10 +90,10 @@ export class TransferKeeper implements Keeper {
   async #discard(spare: Spare): Promise<void> {
     const { store, clock, engines, logger } = this.#world
     const { id, kind, sources, marks } = spare
-    const { signal } = this.#stopping
+    const { signal } = this.loop
     for (let pauseMs = 500; !signal.aborted && store.view().spare(id) !== undefined; pauseMs *= 2) {
       const node = nodeOfSpare(store.view(), spare)
-      // The node's return begins the loop again.
+      // The node's return begins this job again.
       if (node === undefined || node.state === 'down') return
       try {
         const findings = marks && (await engines.ask(node.id, 'inspectData', { sources }, askWithinMs, signal))

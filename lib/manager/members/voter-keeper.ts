@@ -38,7 +38,7 @@ export type ManagerRecord = Node & { readonly raftId: number }
 const stableElections = 2
 const deadElections = 30
 
-/** Follows the managers' presence during one term, and proposes to `RoleKeeper` which of them vote. */
+/** Follows the managers' presence during one term, and proposes to `roleKeeper` which of them vote. */
 export class VoterKeeper {
   readonly #world: VoterKeeperWorld
   readonly #options: ResolvedAutopilotOptions

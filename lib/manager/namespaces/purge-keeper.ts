@@ -1,9 +1,6 @@
-import { setMaxListeners } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'
 import { abortable } from '../../base/abort.js'
-import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
-import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import { headOf } from '../../contract/call-options.js'
 import type { NamespaceRef } from '../../model/namespace.js'
@@ -11,58 +8,39 @@ import type { Store } from '../../store/store.js'
 import type { ControlServer } from '../control/control-server.js'
 import { listWithinMs } from '../control/volumes.js'
 import type { Engines } from '../engines/engines.js'
-import type { Keeper } from '../keepers/leadership.js'
+import { type KeeperLoop, type KeeperWorld, keeper } from '../keepers/keeper.js'
 import { awaitedNodes, isDataGivenUp, nextPurgeOps, volumeHolders } from './purge-plan.js'
 
-interface PurgeWorld {
-  readonly store: Pick<Store, 'view' | 'submit' | 'time' | 'onWrite'>
+interface PurgeWorld extends KeeperWorld {
+  readonly store: Store
   readonly control: Pick<ControlServer, 'carryOut'>
   readonly engines: Pick<Engines, 'ask'>
-  readonly clock: Clock
-  readonly logger: Logger
 }
 
 /** Between two looks at tasks that are stopping. After an error the pause doubles, because each attempt asks every engine. */
 const pauseMs = { least: 200, most: 15_000 }
 const removeWithinMs = 120_000
 
-/** Empties and removes the namespaces that are being purged. Each has its own loop, so that none waits for another. */
-export class PurgeKeeper implements Keeper {
-  readonly name = 'purges'
+/** Empties and removes the namespaces that are being purged. Each has its own job, so that none waits for another. */
+export class PurgeKeeper {
+  readonly loop: KeeperLoop
   readonly #world: PurgeWorld
-  readonly #stopping = new AbortController()
-  readonly #loops = new Map<string, Promise<void>>()
-  #unlisten: (() => void) | undefined
 
   constructor(world: PurgeWorld) {
     this.#world = world
-    setMaxListeners(0, this.#stopping.signal)
+    this.loop = keeper(world, {
+      name: 'purges',
+      subscribe: (wake) => [world.store.onWrite(['namespace'], wake)],
+      round: ({ view, spawn }) => {
+        for (const { id, name, isPurging } of view.namespaces()) if (isPurging) spawn(id, () => this.#purge({ id, name }))
+      },
+    })
   }
 
-  start(): void {
-    this.#unlisten = this.#world.store.onWrite(['namespace'], () => this.#look())
-    this.#look()
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    this.#unlisten?.()
-    await Promise.all(this.#loops.values())
-  }
-
-  #look(): void {
-    for (const { id, name, isPurging } of this.#world.store.view().namespaces())
-      if (isPurging && !this.#loops.has(id))
-        this.#loops.set(
-          id,
-          this.#purge({ id, name }).finally(() => this.#loops.delete(id)),
-        )
-  }
-
+  /** Handles its own errors, because a purge that lasts is a listed problem already. */
   async #purge(namespace: NamespaceRef): Promise<void> {
     const { clock, logger } = this.#world
-    const { signal } = this.#stopping
-    // The first pause also leaves the store's listener, which must not submit.
+    const { signal } = this.loop
     for (let [waitMs, errors] = [0, 0]; this.#isDue(namespace); ) {
       await pause(clock, waitMs, signal)
       try {
@@ -76,7 +54,7 @@ export class PurgeKeeper implements Keeper {
 
   /** A later namespace may have the same name. */
   #isDue({ id, name }: NamespaceRef): boolean {
-    return !this.#stopping.signal.aborted && this.#world.store.view().namespace(name)?.id === id
+    return !this.loop.signal.aborted && this.#world.store.view().namespace(name)?.id === id
   }
 
   /** Resolves with the pause before the next step. */
@@ -85,7 +63,7 @@ export class PurgeKeeper implements Keeper {
     const plan = () => (this.#isDue(namespace) ? nextPurgeOps(store.view(), namespace.name, clock.wallMs()) : 'wait')
     const ops = plan()
     if (ops === 'wait') return pauseMs.least
-    if (ops.length > 0) await store.submit(ops, { by: 'leader', signal: this.#stopping.signal })
+    if (ops.length > 0) await this.loop.submit(ops)
     else await this.#finish(namespace)
     // Apply may skip an operation, and repeating it at once would flood the log.
     return isDeepStrictEqual(plan(), ops) ? pauseMs.least : 0
@@ -95,13 +73,13 @@ export class PurgeKeeper implements Keeper {
   async #finish(namespace: NamespaceRef): Promise<void> {
     const { store, control, engines } = this.#world
     const head = () => ({
-      ...headOf('purge', { signal: this.#stopping.signal, deadlineMs: removeWithinMs }),
+      ...headOf('purge', { signal: this.loop.signal, deadlineMs: removeWithinMs }),
       namespace: namespace.name,
     })
     // The list of volumes leaves out an engine that does not answer.
     const holders = volumeHolders(store.view(), namespace.name, store.time.now())
     const answers = await Promise.allSettled(
-      holders.map(({ id }) => engines.ask(id, 'listVolumes', {}, listWithinMs, this.#stopping.signal)),
+      holders.map(({ id }) => engines.ask(id, 'listVolumes', {}, listWithinMs, this.loop.signal)),
     )
     const failures: unknown[] = answers.flatMap((answer) => (answer.status === 'rejected' ? answer.reason : []))
     for (const { name, node = '' } of (await control.carryOut('volumes.list', {}, head())).items) {

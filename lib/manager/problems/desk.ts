@@ -1,37 +1,20 @@
 /** Gathers the facts for the list of problems on one manager, and remembers when it first saw each problem. */
 
 import type { Clock } from '../../base/clock.js'
-import type { ReportedLoad } from '../../contract/nodes.js'
 import type { ProblemList } from '../../contract/problems.js'
-import type { Status } from '../../contract/status.js'
-import type { Membership } from '../../dispatcher/index.js'
 import type { Node } from '../../model/node.js'
-import type { Task } from '../../model/task.js'
-import type { Store } from '../../store/store.js'
+import type { FeatureWorld } from '../feature-list.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 import type { End } from './answer.js'
 import type { Facts } from './facts.js'
 import { type Audience, type Dated, findAll, listFor } from './list.js'
-import { ListenerWatch, type ListenerWorld } from './listener-watch.js'
+import { ListenerWatch } from './listener-watch.js'
 import { findUnchecked } from './of-nodes.js'
 import { OpenProblems } from './open-problems.js'
 
-export interface DeskWorld extends ListenerWorld {
-  readonly clock: Clock
-  readonly store: Pick<Store, 'view' | 'time'>
-  readonly node: string
-  readonly membership: Membership | undefined
+export interface DeskWorld extends FeatureWorld, Pick<Facts, 'workersOf'> {
   readonly usage: Pick<UsageWatch, 'lately' | 'lastRequests' | 'unreported'>
-  status(): Status
-  /** The raft ids of the voters, and of those that answer. */
-  voters(): { readonly all: readonly number[]; readonly answering: ReadonlySet<number> }
-  load(node: string): ReportedLoad | undefined
-  pendingWhy(task: Task): string | undefined
-  waitsFor(task: Task): string | undefined
-  leading(): boolean
-  queueKeeper(): { workersOf(queue: string): number }
-  readonly survey: { readonly book: Pick<Facts, 'dialOf'> }
-  routeCertificates(): Facts['certificates']
+  judgeCertificates(): Facts['certificates']
 }
 
 const itemsMax = 500
@@ -47,7 +30,7 @@ export class ProblemDesk {
   readonly #world: DeskWorld
   readonly #certificates: () => Facts['certificates']
   readonly #look: (key: string) => readonly Dated[]
-  #open = new OpenProblems()
+  #open: OpenProblems | undefined
   #lookedAtMs = Number.NEGATIVE_INFINITY
   #leaderlessSinceMs: number | undefined
   #hadLeader = false
@@ -56,7 +39,7 @@ export class ProblemDesk {
   constructor(world: DeskWorld) {
     this.#world = world
     this.listeners = new ListenerWatch(world)
-    this.#certificates = rationed(world.clock, 100, () => world.routeCertificates())
+    this.#certificates = rationed(world.clock, 100, () => world.judgeCertificates())
     this.#look = rationed(world.clock, 20, () => this.#find())
     this.#leaderlessSinceMs = world.clock.wallMs()
   }
@@ -97,11 +80,11 @@ export class ProblemDesk {
 
   /** The ids of all problems of the last look, including those within their grace time. */
   seenIds(): Iterable<string> {
-    return this.#open.seenIds()
+    return this.#open?.seenIds() ?? []
   }
 
   endOf(id: string): End | undefined {
-    return this.#open.endOf(id)
+    return this.#open?.endOf(id)
   }
 
   list(audience: Audience): ProblemList {
@@ -153,14 +136,17 @@ export class ProblemDesk {
       requestsOf: (service) => usage.lately(service),
       lastRequestsOf: (service) => usage.lastRequests(service),
       listeningOf: (service) => this.listeners.of(service),
-      workersOf: (queue) => (this.#world.leading() ? this.#world.queueKeeper().workersOf(queue) : undefined),
+      workersOf: this.#world.workersOf,
+      keepers: this.#world.keepers(),
       dialOf: (node) => this.#world.survey.book.dialOf(node),
       certificates: this.#certificates(),
       webhookFailure: view.webhook() && this.webhookFailure,
     }
-    if (clock.now() - this.#lookedAtMs >= rememberedMs) this.#open = new OpenProblems()
+    const features = this.#world.features()
+    if (this.#open === undefined || clock.now() - this.#lookedAtMs >= rememberedMs)
+      this.#open = new OpenProblems(features.endings)
     this.#lookedAtMs = clock.now()
-    return this.#open.look(facts, findAll(facts))
+    return this.#open.look(facts, findAll(facts, features.all))
   }
 }
 

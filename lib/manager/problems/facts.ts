@@ -7,8 +7,7 @@ import type { Dial } from '../../model/dials.js'
 import type { Node } from '../../model/node.js'
 import { isTerminal, type Task, taskId } from '../../model/task.js'
 import type { View } from '../../store/view.js'
-import type { LastRequests } from '../usage/last-requests.js'
-import type { Listening } from './listener-watch.js'
+import type { KeeperHealth } from '../keepers/health.js'
 
 export interface Facts {
   readonly view: View
@@ -36,11 +35,34 @@ export interface Facts {
   /** The connected workers of a queue, by its key. Only the leader knows. */
   workersOf(queue: string): number | undefined
   readonly certificates: readonly (RouteCertificate & { readonly pem?: string | undefined })[]
+  /** Undefined unless this manager leads. */
+  readonly keepers: readonly Pick<KeeperHealth, 'name' | 'isWell' | 'lastingError'>[] | undefined
   /** Why the last delivery to the webhook failed. */
   readonly webhookFailure: string | undefined
 }
 
-/** The first word of a problem's id. Each topic needs an ending in `open-problems`. */
+/** The counts come from rates, so they are not whole numbers. */
+export interface LastRequests {
+  /** The latest series of failures, and the successes between them. */
+  readonly failed: number
+  readonly served: number
+  /** The successes after the last failure. */
+  readonly servedSince: number
+  /** Whether successes came in the same report as the last failure. Their order is not known. */
+  readonly isMixed: boolean
+  /** When the last request ended, on the wall clock. */
+  readonly atMs: number
+}
+
+/** What was last learnt of a service's tasks. The times are on the wall clock. */
+export type Listening = { readonly atMs: number } & (
+  | { readonly state: 'accepted' | 'unknown' }
+  | { readonly state: 'refused'; readonly why: string; readonly sinceMs: number }
+)
+
+export type Finder = (facts: Facts) => Iterable<Found>
+
+/** The first word of a problem's id. Each topic needs an ending in a feature's `problems`. */
 export type Topic =
   | Exclude<Problem['kind'], 'unreachable'>
   | 'dial'
@@ -52,6 +74,7 @@ export type Topic =
   | 'volumeBytes'
   | 'namespace'
   | 'purge'
+  | 'keeper'
 export type ProblemId = Topic | `${Topic}/${string}`
 
 /** A problem before it is folded into its cause. */
@@ -77,6 +100,10 @@ export interface Found extends Omit<Problem, 'since' | 'stale' | 'affects' | 'na
 
 export function nodeProblemId(node: string): ProblemId {
   return `node/${node}`
+}
+
+export function tasksProblemId(service: string): ProblemId {
+  return `tasks/${service}`
 }
 
 /** A rejected task has never run, so it has no lines. */

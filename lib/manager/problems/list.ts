@@ -3,16 +3,8 @@
 import type { Problem } from '../../contract/problems.js'
 import { inNamespace } from '../../model/namespace.js'
 import { withNamespaceFlag } from '../../model/namespace-flag.js'
+import type { ManagerFeature } from '../feature.js'
 import { type Facts, type Found, joined } from './facts.js'
-import { findBlobs, findCertificates, findTransfers, findVolumes } from './of-data.js'
-import { findDials } from './of-dials.js'
-import { findDisks, findEarlierData, findUnmeasured } from './of-disks.js'
-import { findDuties } from './of-duties.js'
-import { findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
-import { findPorts } from './of-ports.js'
-import { findPurges } from './of-purges.js'
-import { findQueues } from './of-queues.js'
-import { findServices } from './of-services.js'
 
 export type Dated = Found & { readonly sinceMs: number }
 
@@ -48,36 +40,8 @@ const textCharsMax = 1_000
 /** Only a cycle of dependencies makes a longer chain of causes. */
 const chainMax = 100
 
-export function findAll(facts: Facts): readonly Found[] {
-  const nodes = findNodes(facts)
-  return [
-    ...findQuorum(facts),
-    ...nodes.values(),
-    ...findServices(facts, nodes),
-    ...findPorts(facts),
-    ...findDuties(facts),
-    ...findQueues(facts),
-    ...findCertificates(facts),
-    ...findTransfers(facts),
-    ...findVolumes(facts),
-    ...findDisks(facts),
-    ...findUnmeasured(facts),
-    ...findEarlierData(facts),
-    ...findPurges(facts),
-    ...findBlobs(facts),
-    ...findDials(facts),
-    ...findHosts(facts, nodes),
-    ...findReleases(facts),
-    ...findWebhook(facts),
-  ]
-}
-
-function findWebhook({ webhookFailure: detail }: Facts): readonly Found[] {
-  if (detail === undefined) return []
-  const remedy = 'mend the receiver, then run skein webhook test; or change it with skein webhook set'
-  return [
-    { id: 'webhook', kind: 'webhook', severity: 'warning', title: 'The webhook receives nothing', detail, remedy, isLive: true },
-  ]
+export function findAll(facts: Facts, features: readonly ManagerFeature[]): readonly Found[] {
+  return features.flatMap(({ problems }) => problems?.finders ?? []).flatMap((find) => [...find(facts)])
 }
 
 /**

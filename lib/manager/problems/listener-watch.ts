@@ -10,6 +10,7 @@ import { routedIn } from '../../store/nouns/service/port-wait.js'
 import type { View } from '../../store/view.js'
 import type { NodeAnswer, Proxies } from '../http/proxies.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
+import type { Listening } from './facts.js'
 
 export interface ListenerWorld {
   readonly clock: Pick<Clock, 'wallMs'>
@@ -17,12 +18,6 @@ export interface ListenerWorld {
   readonly proxies: Pick<Proxies, 'ask'>
   readonly usage: Pick<UsageWatch, 'lastRequests'>
 }
-
-/** What was last learnt of a service's tasks. The times are on the wall clock. */
-export type Listening = { readonly atMs: number } & (
-  | { readonly state: 'accepted' | 'unknown' }
-  | { readonly state: 'refused'; readonly why: string; readonly sinceMs: number }
-)
 
 const restMs = { accepted: 15_000, unknown: 5_000, refused: 2_000 }
 const probesMax = { services: 20, tasks: 32 }
@@ -51,8 +46,9 @@ export class ListenerWatch {
   /** Never rejects. @param problems The ids of the open problems. */
   async step(problems: ReadonlySet<string>): Promise<void> {
     const view = this.#world.store.view()
-    for (const id of this.#results.keys()) if (!isWatched(view, view.service(id))) this.#results.delete(id)
-    const due = [...view.services()].filter((each) => isWatched(view, each) && this.#isDue(view, each, problems))
+    const watched = new Set([...view.services()].filter((each) => isWatched(view, each)).map(({ id }) => id))
+    for (const id of this.#results.keys()) if (!watched.has(id)) this.#results.delete(id)
+    const due = [...view.services()].filter((each) => watched.has(each.id) && this.#isDue(view, each, problems))
     due.sort((a, b) => this.of(a.id).atMs - this.of(b.id).atMs)
     await Promise.all(due.slice(0, probesMax.services - this.#probing.size).map(({ id }) => this.#probe(view, id)))
   }

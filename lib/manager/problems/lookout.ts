@@ -5,13 +5,9 @@ import { makeId } from '../../base/ids.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { systemRandom } from '../../base/system.js'
 import type { AlarmState, WebhookSpec } from '../../contract/problems.js'
-import type { Storage } from '../../storage/index.js'
-import type { ControlWorld, Lookouts } from '../control/world.js'
 import { checkHosts } from '../engines/check-hosts.js'
 import type { Reporter } from '../webhook/reporter.js'
 import { type DeskWorld, ProblemDesk } from './desk.js'
-
-export type LookoutWorld = ControlWorld & DeskWorld & { readonly storage: Storage; readonly cluster: string }
 
 const lookMs = { withWebhook: 1_000, without: 10_000 } as const
 const askMs = 1_000
@@ -21,9 +17,9 @@ const checkDeadlineMs = 60_000
 /** A leader that stops lets a delivery finish for this long. Its successor would repeat a message that is not on record. */
 const finishMs = 1_000
 
-export class Lookout implements Lookouts {
+export class Lookout {
   readonly desk: ProblemDesk
-  readonly #world: LookoutWorld
+  readonly #world: DeskWorld
   readonly #stopping = new AbortController()
   readonly #ending = new AbortController()
   #sleep = new AbortController()
@@ -31,7 +27,7 @@ export class Lookout implements Lookouts {
   #work: Promise<void> = Promise.resolve()
   #checkAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(world: LookoutWorld) {
+  constructor(world: DeskWorld) {
     this.#world = world
     this.desk = new ProblemDesk(world)
   }
@@ -52,6 +48,7 @@ export class Lookout implements Lookouts {
     this.#ending.abort()
   }
 
+  /** The stored webhook. */
   spec(): WebhookSpec | undefined {
     const record = this.#world.store.view().webhook()
     try {
@@ -62,6 +59,7 @@ export class Lookout implements Lookouts {
     }
   }
 
+  /** Sends a test message, and resolves with the reason of a failure. */
   async test(): Promise<string | undefined> {
     return await (await this.#openReporter())?.test()
   }

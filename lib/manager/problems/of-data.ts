@@ -1,4 +1,4 @@
-/** Finds the problems of certificates, of volumes and their copies, and of stored images and files. Pure. */
+/** Finds the problems of volumes and their copies. Pure. */
 
 import { listOf } from '../../model/host-measures.js'
 import { namespaceOf } from '../../model/namespace.js'
@@ -6,53 +6,29 @@ import { ageText, coversNames, isActive, sharesName, type Transfer } from '../..
 import { dataWords, shellName } from '../../model/volume.js'
 import { overdueCopies, type Schedule, schedulesOf } from '../../orchestrator/volumes/schedules.js'
 import { endsOf } from '../../orchestrator/volumes/work.js'
-import { type BlobUse, blobUses, wordsOfUses } from '../../store/nouns/blob/queries.js'
 import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfSpare } from '../../store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../store/nouns/volume/queries.js'
-import { liveHolders, shelvesOf, takersOf } from '../blobs/placement.js'
-import { renewalMs } from '../http/certificates.js'
-import { type Answer, closed, headOf, recovered, unknown } from './answer.js'
-import { type Facts, type Found, joined, nodeProblemId, type ProblemId } from './facts.js'
-import { endOfUnmeasured } from './of-disks.js'
+import { type Answer, closed, recovered, unknown } from './answer.js'
+import { type Facts, type Found, joined, nodeProblemId } from './facts.js'
+import { endOfFiller, endOfQuota, endOfUnmeasured, findDisks, findEarlierData, findUnmeasured } from './of-disks.js'
 
 /** The person who asked for a move or a restore has seen its failure, so it is listed only this long. */
 const failedTransferMs = 600_000
 /** A move may wait for weeks behind a manual canary. A wait for a sibling's restart is mostly over within this time. */
 const heldTransferMs = 5_000
-/** A second copy of a large image needs this long. */
-const secondCopyMs = 120_000
 
-export function* findCertificates({ view, certificates }: Facts): Generator<Found> {
-  for (const certificate of certificates) {
-    const { host, source, state, notAfter, problem: detail } = certificate
-    if (detail === undefined) continue
-    const service = view.serviceByName(certificate.service, certificate.namespace)?.id
-    const words = state === 'expired' ? 'has expired' : state === 'expiring' ? 'expires soon' : 'cannot be obtained'
-    yield {
-      id: `certificate/${source}/${host}`,
-      kind: 'certificate',
-      severity: state === 'expired' || notAfter === undefined ? 'critical' : 'warning',
-      title: `The certificate for ${host} ${words}`,
-      detail,
-      remedy: source === 'acme' ? `mend the cause, then run skein certificate renew ${host}` : 'name a new secret in the route',
-      scope: namespaceOf(certificate),
-      ...(service && { service }),
-      sinceMs: state === 'expired' ? notAfter?.getTime() : undefined,
-    }
-  }
+export const volumeProblems = {
+  finders: [findTransfers, findVolumes, findDisks, findUnmeasured, findEarlierData],
+  endings: {
+    volume: endOfVolume,
+    copies: endOfCopies,
+    disk: endOfFiller,
+    volumeBytes: endOfQuota,
+    namespace: () => closed('the data was adopted or deleted, or its node was removed'),
+  },
 }
 
-/** A new leader does not know that the last order failed. */
-export function endOfCertificate({ certificates, wallMs }: Facts, subject: string): Answer {
-  const [, host] = headOf(subject)
-  const certificate = certificates.find((each) => each.host === host)
-  if (certificate === undefined) return closed('no route uses it any more')
-  const { state, source, pem } = certificate
-  if (state === 'valid' && (source === 'secret' || renewalMs(pem) > wallMs)) return recovered
-  return unknown('no new certificate has arrived')
-}
-
-export function* findTransfers(facts: Facts): Generator<Found> {
+function* findTransfers(facts: Facts): Generator<Found> {
   const transfers = [...facts.view.transfers()]
   const schedules = schedulesOf(facts.view)
   const explained = new Set<string>()
@@ -131,7 +107,7 @@ function newestTransfer({ view }: Facts, name: string, kind: string): Transfer |
   return all.sort((a, b) => a.startedAtMs - b.startedAtMs).at(-1)
 }
 
-export function endOfVolume(facts: Facts, subject: string): Answer {
+function endOfVolume(facts: Facts, subject: string): Answer {
   // The name of a directory has slashes too.
   const [, name = '', kind = ''] = /^(.*)\/(\w+)$/s.exec(subject) ?? []
   if (kind === 'unmeasured') return endOfUnmeasured(facts, name)
@@ -141,7 +117,7 @@ export function endOfVolume(facts: Facts, subject: string): Answer {
   return closed(`the ${kind} was ${transfer?.phase === 'cancelled' ? 'cancelled' : 'not repeated'}`)
 }
 
-export function endOfCopies(facts: Facts, subject: string, sinceMs: number): Answer {
+function endOfCopies(facts: Facts, subject: string, sinceMs: number): Answer {
   const { view } = facts
   const name = view.volume(subject) ? subject : subject.replace(/\/(away|overdue)$/, '')
   if (homeOf(view, name) === undefined) return closed('the data was removed')
@@ -155,7 +131,7 @@ export function endOfCopies(facts: Facts, subject: string, sinceMs: number): Ans
 }
 
 /** Finds data whose copies are all out of reach. */
-export function* findVolumes({ view }: Facts): Generator<Found> {
+function* findVolumes({ view }: Facts): Generator<Found> {
   const copied = new Set([...view.spares()].flatMap(({ kind, names }) => (kind === 'copy' ? names : [])))
   for (const name of copied) {
     const [home, copies] = [homeOf(view, name), copiesOf(view, name)]
@@ -173,44 +149,4 @@ export function* findVolumes({ view }: Facts): Generator<Found> {
       causes: holders.flatMap((node) => (node === undefined ? [] : nodeProblemId(node.id))),
     }
   }
-}
-
-/** One entry for each namespace whose images and files are lost, and one for each with single copies. */
-export function* findBlobs({ view }: Facts): Generator<Found> {
-  if (view.blobCount() === 0) return
-  const shelves = shelvesOf(view)
-  const groups = new Map<ProblemId, { readonly isLost: boolean; readonly uses: [BlobUse, ...BlobUse[]] }>()
-  for (const use of blobUses(view)) {
-    const copies = liveHolders(view, use.blob).length
-    if (copies > 1 || (copies === 1 && takersOf(view, use.blob, shelves).length === 0)) continue
-    const id: ProblemId = `blobs/${namespaceOf(use.blob)}/${copies === 0 ? 'lost' : 'single'}`
-    if (!groups.get(id)?.uses.push(use)) groups.set(id, { isLost: copies === 0, uses: [use] })
-  }
-  for (const [id, { isLost, uses }] of groups) {
-    const { blob } = uses[0]
-    const holders = new Set(uses.flatMap((each) => each.blob.holders))
-    yield {
-      id,
-      kind: 'copies',
-      severity: 'warning',
-      title: `${isLost ? 'No node that is up holds' : 'Only one node holds'} some of the stored images and files`,
-      detail: listOf(wordsOfUses(uses)),
-      remedy: isLost
-        ? 'bring back the nodes that are down, or deploy or push again'
-        : "the leader's log says why no second copy follows",
-      scope: namespaceOf(blob),
-      graceMs: isLost ? 0 : secondCopyMs,
-      causes: [...holders].filter((node) => view.node(node)?.state === 'down').map(nodeProblemId),
-    }
-  }
-}
-
-export function endOfBlobs({ view }: Facts, subject: string): Answer {
-  const [namespace, lack] = headOf(subject)
-  const copies = [...blobUses(view)].flatMap(({ blob }) =>
-    namespaceOf(blob) === namespace ? liveHolders(view, blob).length : [],
-  )
-  if (copies.length === 0) return closed('nothing uses them any more')
-  if (copies.includes(0)) return unknown('their node is down', `blobs/${namespace}/lost`)
-  return lack === 'single' && copies.includes(1) ? closed('no other node can take a copy') : recovered
 }

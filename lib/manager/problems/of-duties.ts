@@ -13,7 +13,9 @@ const unclaimedMs = 35_000
 
 const kindWords = { singleton: 'Singleton', schedule: 'Schedule', leader: 'Leader work', lock: 'Lock' } as const
 
-export function* findDuties(facts: Facts): Generator<Found> {
+export const dutyProblems = { finders: [findDuties], endings: { duty: endOfDuty } }
+
+function* findDuties(facts: Facts): Generator<Found> {
   for (const duty of facts.view.leases.duties()) {
     const problem = ofDuty(facts, duty)
     if (problem !== undefined) yield problem
@@ -47,7 +49,7 @@ function ofDuty({ view, wallMs }: Facts, duty: DutyRecord): Found | undefined {
   }
 }
 
-export function endOfDuty({ view, wallMs }: Facts, subject: string): Answer {
+function endOfDuty({ view, wallMs }: Facts, subject: string): Answer {
   const [namespace, name] = headOf(subject)
   const key = nameKey({ ...inNamespace(namespace), name })
   const duty = view.leases.duty(key)

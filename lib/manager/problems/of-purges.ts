@@ -3,10 +3,14 @@
 import { listOf } from '../../model/host-measures.js'
 import { contentsOf } from '../../store/nouns/namespace/queries.js'
 import { awaitedNodes } from '../namespaces/purge-plan.js'
+import { recovered } from './answer.js'
 import { type Facts, type Found, joined } from './facts.js'
 
 /** Longer than most tasks take to stop. */
 const graceMs = 60_000
+
+/** A purge that is no longer found has removed its namespace. */
+export const purgeProblems = { finders: [findPurges], endings: { purge: () => recovered } }
 
 export function* findPurges({ view, nowMs }: Facts): Generator<Found> {
   for (const { id, name, isPurging, updatedAtMs } of view.namespaces()) {

@@ -12,6 +12,8 @@ const absentMs = 10_000
 /** Time for an aborted handler to clean up. */
 const hungMs = 30_000
 
+export const queueProblems = { finders: [findQueues], endings: { queue: endOfQueue } }
+
 export function* findQueues(facts: Facts): Generator<Found> {
   for (const queue of facts.view.queues.all())
     yield* [ofDeadJobs(facts, queue), ofHungHandlers(facts, queue), ofNoWorker(facts, queue)].filter((each) => !!each)
@@ -57,7 +59,7 @@ function ofNoWorker({ view, workersOf }: Facts, queue: QueueRecord): Found | und
   }
 }
 
-export function endOfQueue({ view, workersOf }: Facts, subject: string): Answer {
+function endOfQueue({ view, workersOf }: Facts, subject: string): Answer {
   const [what, path] = headOf(subject)
   const [namespace, name] = headOf(path)
   const key = nameKey({ ...inNamespace(namespace), name })

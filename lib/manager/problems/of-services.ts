@@ -7,10 +7,10 @@ import { resolveDependency } from '../../model/order.js'
 import type { Service } from '../../model/service.js'
 import { presentService } from '../control/present.js'
 import { type Answer, askService, closed, recovered, unknown } from './answer.js'
-import { crashOf, type Facts, type Found, joined } from './facts.js'
+import { crashOf, type Facts, type Found, joined, tasksProblemId } from './facts.js'
 import { closedEverywhere, ofListener, ofReach } from './of-ports.js'
-import { endOfTasks, ofTasks, tasksProblemId } from './of-tasks.js'
-import { ofAutoscaler, ofErrors } from './of-traffic.js'
+import { endOfTasks, ofTasks } from './of-tasks.js'
+import { ofErrors } from './of-traffic.js'
 import { slotsForEach } from './slot-troubles.js'
 
 /** A rollout may lack room for a moment, while a stopped task ends. */
@@ -36,7 +36,6 @@ export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): 
       ofReach(shown, closedPorts),
       ofListener(facts, shown),
       ofErrors(facts, service, shown, nodes),
-      ofAutoscaler(service),
     ]
     for (const each of [...found, ...others]) if (each !== undefined) yield each
   }

@@ -9,7 +9,7 @@ import { activeTransferOf } from '../../store/nouns/transfer/queries.js'
 import { boundVolumesOfTask } from '../../store/nouns/volume/queries.js'
 import { copyNote, homesNote } from '../volumes/homes-note.js'
 import { type Answer, askService, closed, recovered, unknown } from './answer.js'
-import { counted, crashOf, type Facts, type Found, joined, nodeProblemId, type ProblemId } from './facts.js'
+import { counted, crashOf, type Facts, type Found, joined, nodeProblemId, tasksProblemId } from './facts.js'
 import { holdProblemIds } from './of-disks.js'
 import { isServer, type SlotTrouble, slotsRead, troubleKinds, troublesOf } from './slot-troubles.js'
 
@@ -19,10 +19,6 @@ const startMs = { alone: 5_000, beside: 120_000 } as const
 const placeMs = 1_000
 /** Longer than `startMs.alone`, so that a known cause comes first. */
 const outageMs = 7_000
-
-export function tasksProblemId(service: string): ProblemId {
-  return `tasks/${service}`
-}
 
 /** @param nodes The problems of nodes, by node id. */
 export function ofTasks(

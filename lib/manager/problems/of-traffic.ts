@@ -1,15 +1,13 @@
-/** Finds the services that answer with errors, and the autoscalers that cannot do their work. Pure. */
+/** Finds the services that answer with errors. Pure. */
 
 import type { Service as Shown } from '../../contract/service-state.js'
-import type { ScalingObstacle } from '../../model/autoscale.js'
 import { listOf, span } from '../../model/host-measures.js'
 import { namespaceOf, qualifiedName } from '../../model/namespace.js'
 import type { Service } from '../../model/service.js'
 import { servedMin } from '../usage/last-requests.js'
 import { type Answer, askService, closed, isSwitchedOff, recovered, unknown, unknownMsMax } from './answer.js'
-import { type Facts, type Found, nodeProblemId } from './facts.js'
+import { type Facts, type Found, nodeProblemId, tasksProblemId } from './facts.js'
 import { entrancesOf } from './of-ports.js'
-import { tasksProblemId } from './of-tasks.js'
 
 /** Every site has some errors, and the loss of a task costs the requests that it held. */
 const errorsMin = 3
@@ -73,49 +71,5 @@ export function endOfErrors(facts: Facts, id: string): Answer {
     if (agoMs < (hasSuccess || entrancesOf(shown).length === 0 ? silentMs : unknownMsMax))
       return unknown('too few requests have succeeded since')
     return closed(`too few requests have succeeded to tell, and none has come for ${span(agoMs)}`)
-  })
-}
-
-/** The remedies take the service's name. */
-const obstacleWords = {
-  max: ['needs more replicas than its maximum', (name) => `skein service autoscale ${name} changes its bounds and targets`],
-  quota: [
-    'needs more replicas than its quota allows',
-    () => "ask the cluster's admin for a larger quota, or scale other services down",
-  ],
-  figures: [
-    'lacks the figures to scale by',
-    (name) => `skein top --service ${name} shows what is missing; mend the gauge, or upgrade the node`,
-  ],
-  sleep: ['cannot go to sleep', () => 'upgrade the nodes that run an earlier release'],
-  wake: ['cannot be woken', (name) => `skein service ps ${name} says why no task runs`],
-} as const satisfies Record<ScalingObstacle['kind'], readonly [string, (name: string) => string]>
-
-export function ofAutoscaler(service: Service): Found | undefined {
-  const { id, spec, autoscaled } = service
-  const obstacle = spec.autoscale && autoscaled?.obstacle
-  if (obstacle === undefined) return undefined
-  const { kind, text } = obstacle
-  const [words, remedyFor] = obstacleWords[kind]
-  const title = `${qualifiedName(service, spec.name)} ${words}`
-  return {
-    id: `autoscale/${id}`,
-    kind: 'autoscale',
-    severity: kind === 'wake' ? 'critical' : 'warning',
-    title,
-    detail: text,
-    remedy: remedyFor(spec.name),
-    scope: namespaceOf(service),
-    service: id,
-    causes: kind === 'sleep' ? ['releases'] : kind === 'figures' || kind === 'wake' ? [tasksProblemId(id)] : [],
-    asEffect: kind === 'sleep' ? title : `${title}: ${text}`,
-  }
-}
-
-export function endOfAutoscaler(facts: Facts, id: string): Answer {
-  return askService(facts, id, ({ spec, asleep, running }) => {
-    if (!spec.autoscale) return closed('autoscaling was switched off')
-    if (asleep) return closed('the service has gone to sleep')
-    return running > 0 ? recovered : unknown('no task runs', tasksProblemId(id))
   })
 }

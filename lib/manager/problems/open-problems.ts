@@ -3,47 +3,9 @@
 import type { Problem } from '../../contract/problems.js'
 import { namespaceOf } from '../../model/namespace.js'
 import type { Notice } from '../../model/problem.js'
-import { type Answer, askNode, closed, type End, type Ending, headOf, recovered, unknown, unknownMsMax } from './answer.js'
+import { type Answer, closed, type End, type Ending, headOf, unknown, unknownMsMax } from './answer.js'
 import type { Facts, Found, ProblemId, Topic } from './facts.js'
 import { type Dated, dated } from './list.js'
-import { endOfBlobs, endOfCertificate, endOfCopies, endOfVolume } from './of-data.js'
-import { endOfDial } from './of-dials.js'
-import { endOfFiller, endOfQuota } from './of-disks.js'
-import { endOfDuty } from './of-duties.js'
-import { endOfHost, endOfReleases } from './of-nodes.js'
-import { endOfListener, endOfPorts, endOfReach } from './of-ports.js'
-import { endOfQueue } from './of-queues.js'
-import { endOfJob, endOfRollout } from './of-services.js'
-import { endOfTasks } from './of-tasks.js'
-import { endOfAutoscaler, endOfErrors } from './of-traffic.js'
-
-const endings: Record<Topic, Ending> = {
-  // These three finders read the very state that they report: a leader, the last delivery, the namespace's existence.
-  quorum: () => recovered,
-  webhook: () => recovered,
-  purge: () => recovered,
-  node: (facts, id) => askNode(facts, id, () => recovered),
-  host: endOfHost,
-  dial: endOfDial,
-  ports: endOfPorts,
-  releases: endOfReleases,
-  tasks: endOfTasks,
-  reach: endOfReach,
-  listener: endOfListener,
-  route: endOfErrors,
-  rollout: endOfRollout,
-  autoscale: endOfAutoscaler,
-  job: endOfJob,
-  duty: endOfDuty,
-  queue: endOfQueue,
-  certificate: endOfCertificate,
-  volume: endOfVolume,
-  copies: endOfCopies,
-  blobs: endOfBlobs,
-  disk: endOfFiller,
-  volumeBytes: endOfQuota,
-  namespace: () => closed('the data was adopted or deleted, or its node was removed'),
-}
 
 interface Open {
   readonly problem: Dated
@@ -53,7 +15,12 @@ interface Open {
 export class OpenProblems {
   readonly #open = new Map<string, Open>()
   readonly #ends = new Map<string, End>()
+  readonly #endings: Record<Topic, Ending>
   #sinceMs = new Map<string, number>()
+
+  constructor(endings: Record<Topic, Ending>) {
+    this.#endings = endings
+  }
 
   /** The ids of all problems of the last look, including those within their grace time. */
   seenIds(): Iterable<string> {
@@ -98,7 +65,7 @@ export class OpenProblems {
   }
 
   #follow(facts: Facts, open: Open): readonly Dated[] {
-    const [{ problem }, answer] = [open, answerFor(facts, open)]
+    const [{ problem }, answer] = [open, answerFor(facts, open, this.#endings)]
     if (answer.is === 'unknown') {
       this.#sinceMs.set(problem.id, problem.sinceMs)
       return [{ ...problem, unknown: answer.why, ...(answer.cause && { causes: [answer.cause] }) }]
@@ -109,7 +76,7 @@ export class OpenProblems {
   }
 }
 
-function answerFor(facts: Facts, { problem, foundAtMs }: Open): Answer {
+function answerFor(facts: Facts, { problem, foundAtMs }: Open, endings: Record<Topic, Ending>): Answer {
   const [[topic, subject], absentMs] = [headOf(problem.id), facts.nowMs - foundAtMs]
   if (!Object.hasOwn(endings, topic)) return closed("the leader's release has no such check")
   const answer = endings[topic as Topic](facts, subject, problem.sinceMs)

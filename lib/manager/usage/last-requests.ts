@@ -1,18 +1,6 @@
 /** Follows how the last requests of a service ended, so that silence is not taken for success. Pure. */
 import type { Traffic } from '../../model/usage.js'
-
-/** The counts come from rates, so they are not whole numbers. */
-export interface LastRequests {
-  /** The latest series of failures, and the successes between them. */
-  readonly failed: number
-  readonly served: number
-  /** The successes after the last failure. */
-  readonly servedSince: number
-  /** Whether successes came in the same report as the last failure. Their order is not known. */
-  readonly isMixed: boolean
-  /** When the last request ended, on the wall clock. */
-  readonly atMs: number
-}
+import type { LastRequests } from '../problems/facts.js'
 
 /** This many successes in a row end a series of failures. One could be a redirect, or a file that the failing code does not serve. */
 export const servedMin = 3

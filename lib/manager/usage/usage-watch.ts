@@ -5,10 +5,11 @@ import type { AskUsage, MeterRow, ObservedRows, UsageRequest } from '../../contr
 import type { Node } from '../../model/node.js'
 import { addKnown, addRows, addTraffic, known, noTraffic, totalOf, type UsageOf, type UsageRow } from '../../model/usage.js'
 import type { View } from '../../store/view.js'
+import type { LastRequests } from '../problems/facts.js'
 import { type FreshRow, type Integral, UsageBoard } from './board.js'
 import { hostFigures, isProxied, rounded, trafficFigures } from './figures.js'
 import { type Figures, Series, SeriesTable, stepMs, stepsKept, sumFigures } from './hour.js'
-import { type LastRequests, withTraffic } from './last-requests.js'
+import { withTraffic } from './last-requests.js'
 
 export interface UsageSources {
   readonly rows: ObservedRows<UsageRow>

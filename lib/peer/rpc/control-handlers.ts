@@ -4,8 +4,8 @@ import { SkeinError } from '../../base/errors.js'
 import { methodOf } from '../../contract/authorize.js'
 import { isStream, type StreamVerb, traitsOf, unknownOutcome, type Verb, verbNames } from '../../contract/control.js'
 import { callEnvelopeSchema, principalOf, streamEnvelopeSchema } from '../../contract/envelope.js'
+import type { FullManager } from '../../features/manager-list.js'
 import type { Gate } from '../../manager/control/gate.js'
-import type { Manager } from '../../manager/index.js'
 import type { KeyHolder } from '../../model/access-key.js'
 import type { Link, RpcHandler } from '../../overlay/transport/index.js'
 import { type Identity, outdatedClient } from '../../security/index.js'
@@ -14,7 +14,7 @@ import { read } from './read-parameters.js'
 export interface ControlHandlerWorld {
   readonly gate: Gate
   /** Undefined on a worker. */
-  manager(): Manager | undefined
+  manager(): FullManager | undefined
 }
 
 export function installControlHandlers(handlers: Map<string, RpcHandler>, world: ControlHandlerWorld): void {
@@ -23,7 +23,7 @@ export function installControlHandlers(handlers: Map<string, RpcHandler>, world:
 }
 
 /** A link refuses a verb that its role may never call, before the gate sees it. */
-export function auditRefusals(manager: () => Manager | undefined) {
+export function auditRefusals(manager: () => FullManager | undefined) {
   return ({ identity, remote }: Link, method: string, refusal: SkeinError): void => {
     const [verb, own] = [verbNames.find((each) => methodOf(each) === method), manager()]
     // Anybody can open a link without a certificate.
@@ -62,7 +62,7 @@ function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHan
 }
 
 /** The control server checks whether the key has ended. @throws {SkeinError} ERR_SKEIN_STOPPED, ERR_SKEIN_BAD_ACCESS_KEY */
-function keyOf({ role, key }: Identity, manager: Manager | undefined): KeyHolder | undefined {
+function keyOf({ role, key }: Identity, manager: FullManager | undefined): KeyHolder | undefined {
   if (role !== 'key') return undefined
   if (manager === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'this peer is no longer a manager', { what: 'manager' })
   const holder = manager.keyLinks.holder(key)

@@ -11,8 +11,8 @@ import { readCredentialRequest, readJoinRequest, readKeyRequest } from '../../co
 import type { ProxyRequest } from '../../contract/peers/proxy.js'
 import type { ManagerAddress } from '../../contract/peers/session.js'
 import { readParams } from '../../contract/read-params.js'
+import type { FullManager } from '../../features/manager-list.js'
 import type { Ingress } from '../../ingress/index.js'
-import type { Manager } from '../../manager/index.js'
 import { refuseOldManager } from '../../model/level.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
 import { mustRenew } from '../../security/index.js'
@@ -47,7 +47,7 @@ const snapshotSchema = v.object({ from: v.pipe(v.number(), v.safeInteger()), pie
 
 /** Fills `handlers`; called once, before the first link. */
 export function installHandlers(handlers: Map<string, RpcHandler>, world: HandlerWorld): void {
-  const manager = (): Manager => {
+  const manager = (): FullManager => {
     const found = world.manager()
     if (found !== undefined) return found
     const [address] = world.managers().map((each) => each.address)
@@ -88,7 +88,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
     return world.localLogs(task, readParams('logs', request), signal)
   })
   handlers.set('ingress.ticket', async (value, { identity }) => world.ingress().issueTicket(identity.node, value))
-  handlers.set('machine.call', (value, { signal }) => manager().machines.answer(value, signal))
+  handlers.set('machine.call', (value, { signal }) => manager().offers.machineHub.answer(value, signal))
   handlers.set('raft.snapshot', async (value) => {
     const { from, piece } = read(snapshotSchema, value)
     return await manager().raft.receiveSnapshotPiece(from, piece)

@@ -1,12 +1,12 @@
 /** Both ends of `agent.usage`, by which a manager fetches the figures of tasks from a node, or the hour from another manager. */
 import * as v from 'valibot'
 import type { AskUsage, TaskUsageRow, UsageRequest } from '../../contract/peers/usage-rows.js'
-import type { Manager } from '../../manager/index.js'
+import type { FullManager } from '../../features/manager-list.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { read } from './read-parameters.js'
 
 export interface OwnUsage {
-  manager(): Manager | undefined
+  manager(): FullManager | undefined
   taskUsage(services: readonly string[]): readonly TaskUsageRow[]
 }
 
@@ -15,7 +15,7 @@ const requestSchema = v.object({ type: v.picklist(['tasks', 'hour']), services: 
 
 export function answerUsage(own: OwnUsage, value: unknown): unknown {
   const request: UsageRequest = read(requestSchema, value)
-  return request.type === 'tasks' ? own.taskUsage(request.services) : (own.manager()?.usage.hour(request) ?? [])
+  return request.type === 'tasks' ? own.taskUsage(request.services) : (own.manager()?.offers.usage.hour(request) ?? [])
 }
 
 export function usageAsker(self: string, own: OwnUsage, pool: Pick<LinkPool, 'call'>): AskUsage {

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { RouteCertificate } from '../../contract/routes.js'
 import type { Service } from '../../contract/service-state.js'
-import type { Manager } from '../../manager/index.js'
+import type { FullManager } from '../../features/manager-list.js'
 import { qualifiedName } from '../../model/namespace.js'
 import { nodeStates } from '../../model/node.js'
 import { taskStates } from '../../model/task.js'
@@ -15,7 +15,7 @@ import { queueMetrics, volumeMetrics, workloadMetrics } from './workload-metrics
 const call = { deadlineMs: 2_000 }
 
 /** The series of the whole cluster. Only the leader reports them, so that a sum over all peers counts everything once. */
-export async function leaderMetrics(cluster: Cluster, manager: Manager, clock: Clock): Promise<MetricValues> {
+export async function leaderMetrics(cluster: Cluster, manager: FullManager, clock: Clock): Promise<MetricValues> {
   const [{ items: services }, { items: nodes }, usage, problems, queues] = await Promise.all([
     cluster.services.list({}, call),
     cluster.nodes.list(call),
@@ -24,9 +24,9 @@ export async function leaderMetrics(cluster: Cluster, manager: Manager, clock: C
     cluster.queues.list(call).catch(() => undefined), // refused below level 5
   ])
   const view = manager.store.view()
-  const restartsOf = (service: string): number => manager.restarts.of(service)
+  const restartsOf = (service: string): number => manager.offers.restarts.of(service)
   return {
-    ...clusterMetrics(view, services, manager.routeCertificates()),
+    ...clusterMetrics(view, services, manager.offers.routeCertificates()),
     ...workloadMetrics({ view, wallMs: clock.wallMs(), services, nodes, usage, problems, restartsOf }),
     ...volumeMetrics(view, clock.wallMs()),
     ...queueMetrics(queues?.items ?? []),

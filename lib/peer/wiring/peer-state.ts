@@ -7,9 +7,9 @@ import type { Shelf } from '../../blobs/index.js'
 import type { Seeds } from '../../client/connection/seeds.js'
 import type { Bulk } from '../../contract/peers/bulk.js'
 import type { ManagerAddress } from '../../contract/peers/session.js'
+import type { FullManager } from '../../features/manager-list.js'
 import type { Ingress } from '../../ingress/index.js'
 import { OwnMachines } from '../../machines/index.js'
-import type { Manager } from '../../manager/index.js'
 import type { DatagramLane } from '../../overlay/datagram/index.js'
 import { type Triage, tcpTriage } from '../../overlay/swim/index.js'
 import type { LinkPool, RpcHandler } from '../../overlay/transport/index.js'
@@ -105,12 +105,12 @@ export class PeerState {
   }
 
   /** Undefined on a worker. */
-  get manager(): Manager | undefined {
+  get manager(): FullManager | undefined {
     return this.roles?.part?.manager
   }
 
   /** Also undefined until a new manager knows a leader. Until then the peer acts as a worker. */
-  get usableManager(): Manager | undefined {
+  get usableManager(): FullManager | undefined {
     return this.roles?.part?.isUsable === true ? this.manager : undefined
   }
 

@@ -7,6 +7,7 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import { type DialAnswer, type DialRequest, dialMs } from '../../../lib/contract/peers/dials.js'
 import type { SessionApi } from '../../../lib/contract/peers/session.js'
+import type { ManagerSupplies } from '../../../lib/features/manager-list.js'
 import type { ManagerOptions } from '../../../lib/manager/index.js'
 import type { LinkEvent, LinkPool } from '../../../lib/overlay/transport/index.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
@@ -88,7 +89,7 @@ export class PeerLinks implements Socket<Far> {
       },
       acme: undefined,
       machines: { get: nothing, named: async () => undefined },
-    } satisfies Partial<ManagerOptions>
+    } satisfies Partial<ManagerOptions & ManagerSupplies>
   }
 
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */

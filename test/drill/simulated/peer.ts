@@ -3,6 +3,7 @@
 import { Agent, type AgentLink } from '../../../lib/agent/agent.js'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
+import { managerFeatures } from '../../../lib/features/manager-list.js'
 import { Manager } from '../../../lib/manager/index.js'
 import { ownSoftware } from '../../../lib/model/level.js'
 import type { NodeDescription } from '../../../lib/model/node.js'
@@ -117,7 +118,7 @@ export class Peer {
     const { files, storage } = this.#directory.open(clock, host.writeMs, () => host.isFull)
     const logger = this.#world.loggerOf(host.name)
     const common = { clock, random: time.random, storage, logger }
-    const manager = await Manager.open({
+    const options = {
       founding: undefined,
       ...this.#directory.identity,
       ...common,
@@ -128,12 +129,13 @@ export class Peer {
       raftFiles: files,
       membership: this.#membership,
       votersWanted: undefined,
-      ...(figures && { usage: { ...figures, chores: clock } }),
-    })
+      ...(figures && { usageSources: { ...figures, chores: clock } }),
+    }
+    const manager = await Manager.open(options, (world) => managerFeatures(world, options))
     this.#manager = manager
     // Gossip takes no part, so the site's visitors stand for its figures.
-    const sums = manager.usage.of
-    Object.assign(manager.usage, {
+    const sums = manager.offers.usage.of
+    Object.assign(manager.offers.usage, {
       unreported: () => [],
       of: (id: string) =>
         manager.store.view().service(id)?.autoscaled === undefined

@@ -2,7 +2,10 @@ import t from 'tap'
 import { type ErrorCode, type ErrorDetail, SkeinError } from '../../../lib/base/errors.js'
 import type { CallHead } from '../../../lib/contract/call.js'
 import { ControlServer } from '../../../lib/manager/control/control-server.js'
+import type { FeatureHandlers } from '../../../lib/manager/control/handler-table.js'
+import { kvHandlers } from '../../../lib/manager/control/kv.js'
 import type { ControlWorld } from '../../../lib/manager/control/world.js'
+import { writerOf } from '../../../lib/manager/control/writer.js'
 import { markEveryMs, Watchers, type WatchOptions } from '../../../lib/store/watch.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 
@@ -48,7 +51,7 @@ function follower(
       })
     },
   }
-  return new ControlServer(world as unknown as ControlWorld)
+  return serverOf(world)
 }
 
 t.test('a follower waits for a slow leader until the caller’s deadline', async (t) => {
@@ -122,7 +125,7 @@ t.test('a write to an unresponsive leader is retried on the next leader with the
       return new Promise((_resolve, reject) => signal?.addEventListener('abort', () => reject(signal.reason)))
     },
   }
-  const answer = new ControlServer(world as unknown as ControlWorld).call('kv.put', put, { ...head, deadlineMs: 60_000 })
+  const answer = serverOf(world).call('kv.put', put, { ...head, deadlineMs: 60_000 })
   clock.advance(1_000)
   t.same(asked, ['m2 r-1'], 'the call waits while the leader is unchanged')
   leader = 'm3'
@@ -144,7 +147,7 @@ t.test('a leaderless manager that reaches a majority does not report missing man
       isStopped: () => false,
       leaderNode: () => undefined,
     }
-    return new ControlServer(world as unknown as ControlWorld).call('kv.put', put, head)
+    return serverOf(world).call('kv.put', put, head)
   }
   await t.rejects(refusal(1), {
     code: 'ERR_SKEIN_NO_QUORUM',
@@ -161,7 +164,7 @@ t.test('over a link a watch ends once there was no leader for a few elections, a
   let leader: string | undefined = 'm2'
   const watchers = new Watchers(clock, 5)
   const world = { clock, leaderWaitMs, leaderNode: () => leader, store: { watch: (o: WatchOptions) => watchers.watch(o) } }
-  const server = new ControlServer(world as unknown as ControlWorld)
+  const server = serverOf(world)
   const stop = new AbortController()
   const watch = server.streamWhileLed('watch', {}, stop.signal)[Symbol.asyncIterator]()
   t.match(await watch.next(), { value: { type: 'mark', version: 5 } })
@@ -193,7 +196,7 @@ t.test('a local watch stays open without a leader but sends no marks', async (t)
   const watchers = new Watchers(clock, 5)
   const world = { clock, leaderWaitMs, leaderNode: () => leader, store: { watch: (o: WatchOptions) => watchers.watch(o) } }
   const stop = new AbortController()
-  const watch = new ControlServer(world as unknown as ControlWorld).stream('watch', {}, stop.signal)[Symbol.asyncIterator]()
+  const watch = serverOf(world).stream('watch', {}, stop.signal)[Symbol.asyncIterator]()
   t.match(await watch.next(), { value: { type: 'mark' } }, 'where it begins')
   let marks = 0
   const next = watch.next().then(() => marks++)
@@ -212,3 +215,8 @@ t.test('a local watch stays open without a leader but sends no marks', async (t)
   t.match(await watch.next(), { done: true })
   t.equal(clock.pending, 0)
 })
+
+function serverOf(fake: object): ControlServer {
+  const world = fake as ControlWorld
+  return new ControlServer(world, kvHandlers(world.store, writerOf(world.store)) as FeatureHandlers)
+}

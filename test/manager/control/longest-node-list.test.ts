@@ -42,7 +42,8 @@ t.test('the largest possible node list fits in one message', async (t) => {
     leading: () => true,
     linearizable: async () => undefined,
     raftRole: () => 'learner',
-    lookout: () => ({ desk: { unrecordedSilence: () => undefined } }),
+    leaderNode: () => undefined,
+    features: () => ({ offers: { unrecordedSilence: () => undefined } }),
     load: () => ({
       cpu: 0.123,
       memoryFreeBytes: large,
@@ -54,7 +55,7 @@ t.test('the largest possible node list fits in one message', async (t) => {
       clockAheadMs: -86_400_000,
     }),
   }
-  const server = new ControlServer(world as unknown as ControlWorld)
+  const server = new ControlServer(world as unknown as ControlWorld, {} as never)
   const list: Result<'nodes.list'> = await server.carryOut('nodes.list', {}, { requestId: 'r', deadlineMs: 1_000 })
   t.equal(list.items.length, nodesMax)
   t.same(list.items[0]?.load, { cpu: 0.123, memoryFreeBytes: large, lagMs: 1.234 }, 'a long list omits the health of workers')

@@ -33,7 +33,7 @@ for (const [name, answers, expected] of cases)
       return [...cluster.tables.nodes()].map((node) => ({ node, idleMs }))
     }
     const usage = { of: () => ({ traffic: noTraffic, unreportedNodes: 0, ageMs: 0 }), unreported: () => [] }
-    const keeper = new Autoscaler({ store: store as never, clock, logger: silentLogger, proxies: { askAll }, usage })
+    const keeper = new Autoscaler({ store: store as never, clock, logger: silentLogger, proxies: { askAll }, usage }).loop
     keeper.start()
     await clock.advance(7_000)
     await keeper.stop()

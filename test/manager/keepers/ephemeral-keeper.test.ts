@@ -1,6 +1,6 @@
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
-import { EphemeralKeeper, shownMs } from '../../../lib/manager/keepers/ephemeral-keeper.js'
+import { ephemeralKeeper, shownMs } from '../../../lib/manager/keepers/ephemeral-keeper.js'
 import type { Op } from '../../../lib/store/command.js'
 import { found, openHarness } from '../../store/harness.js'
 
@@ -26,7 +26,7 @@ t.test('a node restored from a backup is kept, so that it gets its labels when i
   const { store, clock, submit } = await openHarness()
   const [create, , status] = worker('node00000001', true) as [Op, Op, Op]
   await submit(found, create, status)
-  const keeper = new EphemeralKeeper({ store, clock, logger: silentLogger, silence: () => 2 * shownMs })
+  const keeper = ephemeralKeeper({ store, clock, logger: silentLogger, silence: () => 2 * shownMs })
   keeper.start()
   clock.advance(2 * shownMs)
   await turn()
@@ -40,9 +40,10 @@ t.test('ephemeral workers are forgotten a day after they went down, whatever fai
   const names = (): string[] => [...store.view().nodes()].map(({ name }) => name)
   let failures = 1
   let silenceMs = shownMs
-  const keeper = new EphemeralKeeper({
+  const keeper = ephemeralKeeper({
     store: {
       time: store.time,
+      onChange: (listener) => store.onChange(listener),
       view: () => store.view(),
       submit: async (ops, options) => {
         if (failures-- > 0) throw new Error('no quorum')
@@ -80,7 +81,7 @@ t.test('setting the wall clock back by a year does not keep dead workers for a y
   const correctedMs = clock.wallMs() - 365 * shownMs
   clock.wallMs = () => correctedMs + clock.now()
   clock.advance(shownMs)
-  const keeper = new EphemeralKeeper({ store, clock, logger: silentLogger, silence: () => shownMs })
+  const keeper = ephemeralKeeper({ store, clock, logger: silentLogger, silence: () => shownMs })
   keeper.start()
   await keeper.stop()
   t.same([...store.view().nodes()], [])

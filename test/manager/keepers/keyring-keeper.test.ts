@@ -1,6 +1,6 @@
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
-import { KeyringKeeper } from '../../../lib/manager/keepers/keyring-keeper.js'
+import { keyringKeeper } from '../../../lib/manager/keepers/keyring-keeper.js'
 import { rotationPeriodMs } from '../../../lib/model/keyring.js'
 import type { Store } from '../../../lib/store/index.js'
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
@@ -30,7 +30,7 @@ function world() {
       return () => followers.delete(follow)
     },
   }
-  const keeper = new KeyringKeeper({ store, desk, clock, logger: silentLogger })
+  const keeper = keyringKeeper({ store: store as unknown as Store, clock, logger: silentLogger }, desk)
   const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
   const pass = async (ms: number): Promise<void> => {
     clock.advance(ms)

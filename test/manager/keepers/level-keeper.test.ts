@@ -1,7 +1,7 @@
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { releaseLevel } from '../../../lib/base/version.js'
-import { LevelKeeper } from '../../../lib/manager/keepers/level-keeper.js'
+import { levelKeeper } from '../../../lib/manager/keepers/level-keeper.js'
 import { holdLabel, levelOf, ownSoftware } from '../../../lib/model/level.js'
 import { description, found, node, openHarness } from '../../store/harness.js'
 
@@ -10,7 +10,7 @@ const seen = (id: string) =>
 
 t.test('the leader raises the level once all managers are upgraded and no hold is set', async (t) => {
   const { store, clock, submit } = await openHarness()
-  const keeper = new LevelKeeper({ store, clock, logger: silentLogger })
+  const keeper = levelKeeper({ store, clock, logger: silentLogger })
   const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
   await submit(found)
   const managers = ['node00000001', 'node00000002']

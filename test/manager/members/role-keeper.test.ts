@@ -1,7 +1,7 @@
 import t from 'tap'
 import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { RoleKeeper, type RoleKeeperWorld } from '../../../lib/manager/members/role-keeper.js'
+import { type RoleKeeperWorld, roleKeeper } from '../../../lib/manager/members/role-keeper.js'
 import { changeConf } from '../../../lib/raft/core/membership.js'
 import type { ConfChange, ConfState } from '../../../lib/raft/index.js'
 import type { WaitOptions } from '../../../lib/raft/runner/index.js'
@@ -49,9 +49,9 @@ class SharedWorld {
         changeConf: asked,
       },
       votes: 'all',
-      log: () => settled.resolve(),
+      logger: { debug: () => settled.resolve() },
     }
-    return { keeper: new RoleKeeper(world as unknown as RoleKeeperWorld), settled: settled.promise, change: () => change() }
+    return { keeper: roleKeeper(world as unknown as RoleKeeperWorld), settled: settled.promise, change: () => change() }
   }
 
   async #change(change: ConfChange): Promise<ConfState> {
@@ -114,9 +114,9 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
       },
     },
     votes: 'all',
-    log: () => undefined,
+    logger: { debug: () => undefined },
   } as unknown as RoleKeeperWorld
-  const keeper = new RoleKeeper(world)
+  const keeper = roleKeeper(world)
   keeper.start()
   for (let second = 0; second < 60; second++) {
     clock.advance(1_000)

@@ -3,12 +3,12 @@ import t from 'tap'
 import { problemLines } from '../../../lib/cli/problem-lines.js'
 import type { ReportedLoad } from '../../../lib/contract/nodes.js'
 import { TrafficCounter } from '../../../lib/discovery/index.js'
-import type { Facts } from '../../../lib/manager/problems/facts.js'
-import { findAll, listFor } from '../../../lib/manager/problems/list.js'
+import type { Facts, LastRequests } from '../../../lib/manager/problems/facts.js'
+import { listFor } from '../../../lib/manager/problems/list.js'
 import { ListenerWatch } from '../../../lib/manager/problems/listener-watch.js'
 import { findUnchecked } from '../../../lib/manager/problems/of-nodes.js'
 import { OpenProblems } from '../../../lib/manager/problems/open-problems.js'
-import { type LastRequests, withTraffic } from '../../../lib/manager/usage/last-requests.js'
+import { withTraffic } from '../../../lib/manager/usage/last-requests.js'
 import type { Run } from '../../../lib/model/lease.js'
 import type { Transfer } from '../../../lib/model/transfer.js'
 import { noTraffic } from '../../../lib/model/usage.js'
@@ -16,7 +16,7 @@ import type { BenchCluster } from '../../orchestrator/bench-cluster.js'
 import { JobCluster } from '../../orchestrator/job-cluster.js'
 import { World } from '../../orchestrator/rollout/world.js'
 import { mounting } from '../../scheduler/data-cluster.js'
-import { factsOf } from './facts.js'
+import { factsOf, features, findAll } from './facts.js'
 
 const dayMs = 86_400_000
 const site = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
@@ -25,7 +25,7 @@ const loaded = (more: Partial<ReportedLoad>) => ({ load: () => ({ cpu: 0, memory
 
 /** A new leader that owes the webhook the end of this problem. Each call of the result is a look. */
 function follow(cluster: BenchCluster, id: string) {
-  const open = new OpenProblems()
+  const open = new OpenProblems(features.endings)
   const record = { id, kind: 'tasks', severity: 'warning', title: id, sinceMs: cluster.nowMs }
   cluster.tables.write({ kind: 'notice', key: id, record })
   return (more?: Partial<Facts>): string => {
@@ -38,7 +38,7 @@ function follow(cluster: BenchCluster, id: string) {
 
 /** The list after the grace times. */
 function lastingList(world: World, more?: Partial<Facts>, seesCluster = true) {
-  const open = new OpenProblems()
+  const open = new OpenProblems(features.endings)
   const look = (facts: Facts) => listFor(open.look(facts, findAll(facts)), { seesCluster })
   for (let step = 0; step < 40; step++) look(factsOf(world.run(250), more))
   return look(factsOf(world, more))
@@ -309,4 +309,14 @@ t.test('the status has no tick while nodes do not report', async (t) => {
     problemLines({ items: [], omitted: 0, stale: false, unchecked: findUnchecked(factsOf(world, more), []) }, 0)
   t.same(lines(loaded({ closedPorts: [] })), ['problems ✔ none'])
   t.same(lines(loaded({})), ['problems none found', '? not checked, for lack of reports: the ports of n1, n2, n3'])
+})
+
+t.test("a keeper's problem ends only when a leader's keeper has succeeded", async (t) => {
+  const endWith = (keepers: Facts['keepers']) => features.endings.keeper({ keepers } as Facts, 'level').is
+  const only = (name: string, isWell: boolean) => [{ name, isWell, lastingError: undefined }]
+  t.equal(endWith(undefined), 'unknown', 'a follower')
+  t.equal(endWith(only('level', false)), 'unknown', 'a new leader')
+  t.equal(endWith(only('startup', false)), 'unknown', 'a leader that could not make the keeper')
+  t.equal(endWith(only('startup', true)), 'closed', 'another release')
+  t.equal(endWith(only('level', true)), 'recovered')
 })

@@ -1,5 +1,24 @@
+import { managerFeatures } from '../../../lib/features/manager-list.js'
 import type { Facts } from '../../../lib/manager/problems/facts.js'
+import { findAll as findAmong } from '../../../lib/manager/problems/list.js'
+import { Store } from '../../../lib/store/store.js'
+import { ManualClock } from '../../../lib/testing/manual-clock.js'
 import type { BenchCluster } from '../../orchestrator/bench-cluster.js'
+
+/** Finders and endings read only their facts, so the features need next to no world. */
+export const features = managerFeatures(
+  {
+    clock: new ManualClock(),
+    store: await Store.open({ clock: new ManualClock(), random: Math.random }),
+    writer: {},
+    observeLeader: () => undefined,
+  } as never,
+  {} as never,
+)
+
+export function findAll(facts: Facts) {
+  return findAmong(facts, features.all)
+}
 
 export function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = {}): Facts {
   return {
@@ -17,6 +36,7 @@ export function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = 
     listeningOf: () => ({ state: 'unknown', atMs: 0 }),
     workersOf: () => undefined,
     certificates: [],
+    keepers: [],
     dialOf: () => undefined,
     webhookFailure: undefined,
     ...more,

@@ -1,13 +1,13 @@
 import t from 'tap'
 import type { Problem } from '../../../lib/contract/problems.js'
 import type { Facts } from '../../../lib/manager/problems/facts.js'
-import { type Audience, dated, findAll, listFor } from '../../../lib/manager/problems/list.js'
+import { type Audience, dated, listFor } from '../../../lib/manager/problems/list.js'
 import type { Run } from '../../../lib/model/lease.js'
 import { type BenchCluster, specOf } from '../../orchestrator/bench-cluster.js'
 import { JobCluster } from '../../orchestrator/job-cluster.js'
 import { World } from '../../orchestrator/rollout/world.js'
 import { mounting } from '../../scheduler/data-cluster.js'
-import { factsOf } from './facts.js'
+import { factsOf, findAll } from './facts.js'
 
 function listOf(cluster: BenchCluster, more?: Partial<Facts>, audience: Audience = { seesCluster: true }): readonly Problem[] {
   return listFor(dated(findAll(factsOf(cluster, more)), new Map(), cluster.nowMs).problems, audience)

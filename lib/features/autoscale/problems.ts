@@ -1,0 +1,57 @@
+/** Finds the autoscalers that cannot do their work. Pure. */
+
+import { type Answer, askService, closed, recovered, unknown } from '../../manager/problems/answer.js'
+import { type Facts, type Found, tasksProblemId } from '../../manager/problems/facts.js'
+import type { ScalingObstacle } from '../../model/autoscale.js'
+import { namespaceOf, qualifiedName } from '../../model/namespace.js'
+import type { Service } from '../../model/service.js'
+
+/** The remedies take the service's name. */
+const obstacleWords = {
+  max: ['needs more replicas than its maximum', (name) => `skein service autoscale ${name} changes its bounds and targets`],
+  quota: [
+    'needs more replicas than its quota allows',
+    () => "ask the cluster's admin for a larger quota, or scale other services down",
+  ],
+  figures: [
+    'lacks the figures to scale by',
+    (name) => `skein top --service ${name} shows what is missing; mend the gauge, or upgrade the node`,
+  ],
+  sleep: ['cannot go to sleep', () => 'upgrade the nodes that run an earlier release'],
+  wake: ['cannot be woken', (name) => `skein service ps ${name} says why no task runs`],
+} as const satisfies Record<ScalingObstacle['kind'], readonly [string, (name: string) => string]>
+
+export const autoscaleProblems = { finders: [findObstacles], endings: { autoscale: endOfAutoscaler } }
+
+function findObstacles({ view }: Facts): readonly Found[] {
+  return [...view.services()].flatMap((service) => ofAutoscaler(service) ?? [])
+}
+
+function ofAutoscaler(service: Service): Found | undefined {
+  const { id, spec, autoscaled } = service
+  const obstacle = spec.autoscale && autoscaled?.obstacle
+  if (obstacle === undefined) return undefined
+  const { kind, text } = obstacle
+  const [words, remedyFor] = obstacleWords[kind]
+  const title = `${qualifiedName(service, spec.name)} ${words}`
+  return {
+    id: `autoscale/${id}`,
+    kind: 'autoscale',
+    severity: kind === 'wake' ? 'critical' : 'warning',
+    title,
+    detail: text,
+    remedy: remedyFor(spec.name),
+    scope: namespaceOf(service),
+    service: id,
+    causes: kind === 'sleep' ? ['releases'] : kind === 'figures' || kind === 'wake' ? [tasksProblemId(id)] : [],
+    asEffect: kind === 'sleep' ? title : `${title}: ${text}`,
+  }
+}
+
+function endOfAutoscaler(facts: Facts, id: string): Answer {
+  return askService(facts, id, ({ spec, asleep, running }) => {
+    if (!spec.autoscale) return closed('autoscaling was switched off')
+    if (asleep) return closed('the service has gone to sleep')
+    return running > 0 ? recovered : unknown('no task runs', tasksProblemId(id))
+  })
+}

@@ -1,0 +1,53 @@
+/** Finds the stored images and files that lack copies. Pure. */
+
+import { liveHolders, shelvesOf, takersOf } from '../../manager/blobs/placement.js'
+import { type Answer, closed, headOf, recovered, unknown } from '../../manager/problems/answer.js'
+import { type Facts, type Found, nodeProblemId, type ProblemId } from '../../manager/problems/facts.js'
+import { listOf } from '../../model/host-measures.js'
+import { namespaceOf } from '../../model/namespace.js'
+import { type BlobUse, blobUses, wordsOfUses } from '../../store/nouns/blob/queries.js'
+
+/** A second copy of a large image needs this long. */
+const secondCopyMs = 120_000
+
+export const blobProblems = { finders: [findBlobs], endings: { blobs: endOfBlobs } }
+
+/** One entry for each namespace whose images and files are lost, and one for each with single copies. */
+function* findBlobs({ view }: Facts): Generator<Found> {
+  if (view.blobCount() === 0) return
+  const shelves = shelvesOf(view)
+  const groups = new Map<ProblemId, { readonly isLost: boolean; readonly uses: [BlobUse, ...BlobUse[]] }>()
+  for (const use of blobUses(view)) {
+    const copies = liveHolders(view, use.blob).length
+    if (copies > 1 || (copies === 1 && takersOf(view, use.blob, shelves).length === 0)) continue
+    const id: ProblemId = `blobs/${namespaceOf(use.blob)}/${copies === 0 ? 'lost' : 'single'}`
+    if (!groups.get(id)?.uses.push(use)) groups.set(id, { isLost: copies === 0, uses: [use] })
+  }
+  for (const [id, { isLost, uses }] of groups) {
+    const { blob } = uses[0]
+    const holders = new Set(uses.flatMap((each) => each.blob.holders))
+    yield {
+      id,
+      kind: 'copies',
+      severity: 'warning',
+      title: `${isLost ? 'No node that is up holds' : 'Only one node holds'} some of the stored images and files`,
+      detail: listOf(wordsOfUses(uses)),
+      remedy: isLost
+        ? 'bring back the nodes that are down, or deploy or push again'
+        : "the leader's log says why no second copy follows",
+      scope: namespaceOf(blob),
+      graceMs: isLost ? 0 : secondCopyMs,
+      causes: [...holders].filter((node) => view.node(node)?.state === 'down').map(nodeProblemId),
+    }
+  }
+}
+
+function endOfBlobs({ view }: Facts, subject: string): Answer {
+  const [namespace, lack] = headOf(subject)
+  const copies = [...blobUses(view)].flatMap(({ blob }) =>
+    namespaceOf(blob) === namespace ? liveHolders(view, blob).length : [],
+  )
+  if (copies.length === 0) return closed('nothing uses them any more')
+  if (copies.includes(0)) return unknown('their node is down', `blobs/${namespace}/lost`)
+  return lack === 'single' && copies.includes(1) ? closed('no other node can take a copy') : recovered
+}

@@ -1,0 +1,56 @@
+/** The manager's side of every feature. It loads whole with the manager, because an upgrade may replace the files later. */
+
+import type { Bulk } from '../contract/peers/bulk.js'
+import type { AskShelf } from '../contract/peers/shelf.js'
+import type { OwnMachines } from '../machines/index.js'
+import { type CompleteFeatures, type FeatureWorld, featureList } from '../manager/feature-list.js'
+import type { Manager } from '../manager/index.js'
+import type { UsageSources } from '../manager/usage/usage-watch.js'
+import type { AcmeOptions } from '../model/http-route.js'
+import { autoscaleManager } from './autoscale/manager.js'
+import { backupManager } from './backup/manager.js'
+import { blobsManager } from './blobs/manager.js'
+import { coordinationManager } from './coordination/manager.js'
+import { imagesManager } from './images/manager.js'
+import { kvManager } from './kv/manager.js'
+import { machinesManager } from './machines/manager.js'
+import { namespacesManager } from './namespaces/manager.js'
+import { problemsManager } from './problems/manager.js'
+import { queuesManager } from './queues/manager.js'
+import { routesManager } from './routes/manager.js'
+import { stacksManager } from './stacks/manager.js'
+import { topicsManager } from './topics/manager.js'
+import { usageManager } from './usage/manager.js'
+import { volumesManager } from './volumes/manager.js'
+
+/** What the features need of their peer. */
+export interface ManagerSupplies {
+  readonly acme: AcmeOptions | undefined
+  readonly askShelf: AskShelf
+  readonly bulk: Bulk
+  readonly machines: Pick<OwnMachines, 'get' | 'named'>
+  readonly usageSources?: UsageSources
+}
+
+/** A manager with the offers of all features. */
+export type FullManager = Manager<ReturnType<typeof managerFeatures>['offers']>
+
+/** A feature may use what the features before it offer. */
+export function managerFeatures(world: FeatureWorld, supplies: ManagerSupplies) {
+  return featureList(world, supplies)
+    .add(coordinationManager)
+    .add(kvManager)
+    .add(topicsManager)
+    .add(queuesManager)
+    .add(machinesManager)
+    .add(blobsManager)
+    .add(volumesManager)
+    .add(namespacesManager)
+    .add(imagesManager)
+    .add(stacksManager)
+    .add(routesManager)
+    .add(usageManager)
+    .add(autoscaleManager)
+    .add(backupManager)
+    .add(problemsManager) satisfies CompleteFeatures
+}

@@ -1,0 +1,68 @@
+/** The problems that belong to no other feature: of the quorum, nodes, services, keepers and the webhook. Pure. */
+
+import { type Answer, askNode, closed, recovered, unknown } from '../../manager/problems/answer.js'
+import type { Facts, Found } from '../../manager/problems/facts.js'
+import { endOfDial, findDials } from '../../manager/problems/of-dials.js'
+import { endOfHost, endOfReleases, findHosts, findNodes, findQuorum, findReleases } from '../../manager/problems/of-nodes.js'
+import { endOfListener, endOfPorts, endOfReach, findPorts } from '../../manager/problems/of-ports.js'
+import { endOfJob, endOfRollout, findServices } from '../../manager/problems/of-services.js'
+import { endOfTasks } from '../../manager/problems/of-tasks.js'
+import { endOfErrors } from '../../manager/problems/of-traffic.js'
+
+export const coreProblems = {
+  finders: [findQuorum, findByNodes, findPorts, findDials, findReleases, findKeepers, findWebhook],
+  endings: {
+    // These two finders read the very state that they report: a leader, and the last delivery.
+    quorum: () => recovered,
+    webhook: () => recovered,
+    node: (facts: Facts, id: string) => askNode(facts, id, () => recovered),
+    host: endOfHost,
+    dial: endOfDial,
+    ports: endOfPorts,
+    releases: endOfReleases,
+    tasks: endOfTasks,
+    reach: endOfReach,
+    listener: endOfListener,
+    route: endOfErrors,
+    rollout: endOfRollout,
+    job: endOfJob,
+    keeper: endOfKeeper,
+  },
+}
+
+function findByNodes(facts: Facts): readonly Found[] {
+  const nodes = findNodes(facts)
+  return [...nodes.values(), ...findServices(facts, nodes), ...findHosts(facts, nodes)]
+}
+
+/** The kind is `host`, which clients of earlier releases know. */
+function* findKeepers({ view, self, keepers = [] }: Facts): Generator<Found> {
+  const leader = view.node(self)?.name ?? self
+  for (const { name, lastingError } of keepers)
+    if (lastingError !== undefined)
+      yield {
+        id: `keeper/${name}`,
+        kind: 'host',
+        severity: 'warning',
+        title: `The leader's background work "${name}" keeps failing`,
+        detail: `on ${leader}: ${lastingError}`,
+        remedy: `restart the peer on ${leader}; if the problem returns, report it with the stack from that peer's log`,
+        node: self,
+      }
+}
+
+/** A change of leader proves nothing until the new leader's keeper has succeeded. */
+function endOfKeeper({ keepers }: Facts, name: string): Answer {
+  if (keepers === undefined) return unknown('only the leader does this work')
+  const keeper = keepers.find((each) => each.name === name)
+  if (keeper === undefined && keepers.every(({ isWell }) => isWell)) return closed("the leader's release has no such work")
+  return keeper?.isWell ? recovered : unknown('the work has not succeeded on this leader yet')
+}
+
+function findWebhook({ webhookFailure: detail }: Facts): readonly Found[] {
+  if (detail === undefined) return []
+  const remedy = 'mend the receiver, then run skein webhook test; or change it with skein webhook set'
+  return [
+    { id: 'webhook', kind: 'webhook', severity: 'warning', title: 'The webhook receives nothing', detail, remedy, isLive: true },
+  ]
+}

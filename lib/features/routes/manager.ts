@@ -1,0 +1,41 @@
+import { certificateHandlers } from '../../manager/control/certificates.js'
+import { routeHandlers } from '../../manager/control/routes.js'
+import { managerFeature } from '../../manager/feature.js'
+import { type FeatureWorld, termSlot } from '../../manager/feature-list.js'
+import { AcmeKeeper, type AcmeWorld } from '../../manager/http/acme-keeper.js'
+import { certificateWatch } from '../../manager/http/certificate-watch.js'
+import { certificateWorld, refuseBadCertificates } from '../../manager/http/certificates.js'
+import { judgeRouteCertificates } from '../../manager/http/route-certificates.js'
+import { refuseBadUsers } from '../../manager/http/users.js'
+import { CanaryWatch } from '../../manager/keepers/canary-watch.js'
+import type { KeeperLoop } from '../../manager/keepers/keeper.js'
+import { certificateProblems } from './problems.js'
+
+/** HTTP routes: their certificates, their users, and the requests of canaries. */
+export function routesManager(world: FeatureWorld & Pick<AcmeWorld, 'acme'>) {
+  const canaries = termSlot<CanaryWatch>(world)
+  const watch = termSlot<KeeperLoop>(world)
+  const acme = termSlot<AcmeKeeper>(world)
+  const failureOf = (host: string) => acme.peek()?.failureOf(host)
+  const judgeCertificates = () => judgeRouteCertificates({ ...certificateWorld(world), open: world.readSecret }, failureOf)
+  const secrets = { seal: world.sealSecret, open: world.readSecret }
+  return managerFeature({
+    handlers: { ...routeHandlers(world, failureOf), ...certificateHandlers(world, acme.peek) },
+    keepers: [
+      ({ replan }) => canaries.hold(new CanaryWatch({ ...world, replan })).loop,
+      () => watch.hold(certificateWatch(world, judgeCertificates)),
+      () => acme.hold(new AcmeKeeper({ ...world, ...secrets, failed: () => watch.peek()?.wake() })).loop,
+    ],
+    problems: certificateProblems,
+    offers: {
+      judgeCertificates,
+      routeCertificates: () => judgeCertificates().map(({ changesAtMs: _, pem: _pem, ...certificate }) => certificate),
+      trafficOf: (service: string) => canaries.peek()?.trafficOf(service),
+    },
+    checkSpec({ service, spec, context }) {
+      if (spec.routes === undefined) return
+      refuseBadCertificates(certificateWorld(world), service, spec, context.namespace)
+      refuseBadUsers(certificateWorld(world), spec.routes, context.namespace)
+    },
+  })
+}

@@ -1,0 +1,38 @@
+/** Finds the certificates of routes that fail or expire. Pure. */
+
+import { renewalMs } from '../../manager/http/certificates.js'
+import { type Answer, closed, headOf, recovered, unknown } from '../../manager/problems/answer.js'
+import type { Facts, Found } from '../../manager/problems/facts.js'
+import { namespaceOf } from '../../model/namespace.js'
+
+export const certificateProblems = { finders: [findCertificates], endings: { certificate: endOfCertificate } }
+
+function* findCertificates({ view, certificates }: Facts): Generator<Found> {
+  for (const certificate of certificates) {
+    const { host, source, state, notAfter, problem: detail } = certificate
+    if (detail === undefined) continue
+    const service = view.serviceByName(certificate.service, certificate.namespace)?.id
+    const words = state === 'expired' ? 'has expired' : state === 'expiring' ? 'expires soon' : 'cannot be obtained'
+    yield {
+      id: `certificate/${source}/${host}`,
+      kind: 'certificate',
+      severity: state === 'expired' || notAfter === undefined ? 'critical' : 'warning',
+      title: `The certificate for ${host} ${words}`,
+      detail,
+      remedy: source === 'acme' ? `mend the cause, then run skein certificate renew ${host}` : 'name a new secret in the route',
+      scope: namespaceOf(certificate),
+      ...(service && { service }),
+      sinceMs: state === 'expired' ? notAfter?.getTime() : undefined,
+    }
+  }
+}
+
+/** A new leader does not know that the last order failed. */
+function endOfCertificate({ certificates, wallMs }: Facts, subject: string): Answer {
+  const [, host] = headOf(subject)
+  const certificate = certificates.find((each) => each.host === host)
+  if (certificate === undefined) return closed('no route uses it any more')
+  const { state, source, pem } = certificate
+  if (state === 'valid' && (source === 'secret' || renewalMs(pem) > wallMs)) return recovered
+  return unknown('no new certificate has arrived')
+}

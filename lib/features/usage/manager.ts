@@ -1,0 +1,22 @@
+import { usageHandlers } from '../../manager/control/usage.js'
+import { managerFeature } from '../../manager/feature.js'
+import type { FeatureWorld } from '../../manager/feature-list.js'
+import { Restarts } from '../../manager/usage/restarts.js'
+import { type UsageSources, UsageWatch } from '../../manager/usage/usage-watch.js'
+
+/** The figures of services and nodes. Every manager follows them. */
+export function usageManager(world: FeatureWorld & { readonly usageSources?: UsageSources }) {
+  const { store } = world
+  const usage = new UsageWatch({ ...world, usage: world.usageSources, view: () => store.view() })
+  const restarts = new Restarts()
+  return managerFeature({
+    handlers: usageHandlers({ ...world, usage }),
+    offers: { usage, restarts },
+    start() {
+      // The store drops its listeners when the manager stops.
+      store.onChange((changes) => restarts.apply(store.view(), changes))
+      usage.start()
+    },
+    stop: () => usage.stop(),
+  })
+}
