@@ -11,6 +11,7 @@ import { HitCounts, type Hits } from './hit-counts.js'
 import { KeySpace } from './key-space.js'
 import { checkArguments, checkWhole, warn } from './options.js'
 
+/** The prefix of the keys that count requests, the highest limit, and the deadline of each call. */
 export interface RateLimitStoreOptions {
   /** The beginning of every count's key, of at most 200 bytes. The default names the limit and the window: `rate-limit/100-in-60000/`. */
   readonly prefix?: string | undefined

@@ -1,3 +1,4 @@
+/** The prefix of the keys that hold sessions, their lifetime, and the deadline of each call. */
 export interface SessionStoreOptions {
   /** The beginning of every session's key, of at most 200 bytes. Default `session/`. */
   readonly prefix?: string | undefined

@@ -139,6 +139,7 @@ export interface ErrorDetail {
   ERR_SKEIN_REMOTE: { readonly method: string }
 }
 
+/** The `code` of a `SkeinError`. Programs should test it, and not the message. */
 export type ErrorCode = keyof ErrorDetail
 
 /** The one error class of skein: match on `code`, never on class or message. */

@@ -3,6 +3,7 @@
 import { type DecodedText, encodingRemedy } from '../base/decode-text.js'
 import { type Environment, interpolate, type LookUp, Refusal, tooLongWords, valueIn } from './interpolate.js'
 
+/** The variables that `parseEnvFile` has read, and the problems in its lines. */
 export interface EnvFile {
   /** The variables by name. */
   readonly vars: Readonly<Record<string, string>>

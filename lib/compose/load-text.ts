@@ -9,6 +9,7 @@ import { destinationOf, type ListNodes, type ListServices, loadFrom } from './lo
 import { checkVariables, isRecord } from './load-options.js'
 import type { Stack } from './loaded-stack.js'
 
+/** The name, variables and other files of a stack that is loaded without a disk. */
 export interface LoadStackTextOptions {
   /** The stack's name: services become `STACK_name`. Letters, digits, `-` and `_`, at most 63. */
   readonly stack: string

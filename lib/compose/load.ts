@@ -16,6 +16,7 @@ import {
 import type { Stack, StackOutline } from './loaded-stack.js'
 import { readAtMost } from './read-at-most.js'
 
+/** The name, variables and directory with which `loadStack` reads its files. */
 export interface LoadStackOptions {
   /** The stack's name: services become `STACK_name`. Letters, digits, `-` and `_`, at most 63. Default: as in Compose. */
   readonly stack?: string | undefined

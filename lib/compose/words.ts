@@ -1,3 +1,4 @@
+/** A command line as `splitWords` has split it, or why it cannot be split. */
 export type Words =
   | { readonly ok: true; readonly words: readonly string[]; readonly operators: readonly string[] }
   | { readonly ok: false; readonly why: string }

@@ -23,6 +23,7 @@ export interface AccessKey extends Meta {
   readonly lastUsedAt?: Date
 }
 
+/** An access key with its secret string, which the cluster cannot show again. */
 export interface NewAccessKey extends AccessKey {
   /** The string for `connect()` and `--connect`. It cannot be shown again. */
   readonly key: string
@@ -30,6 +31,7 @@ export interface NewAccessKey extends AccessKey {
   readonly warning?: string
 }
 
+/** What `access.create` needs: a name, a role, and optionally a namespace and a lifetime. */
 export interface AccessKeySpec {
   /** 1 to 63 letters, digits, `-`, `_`, `.` and `@`. */
   readonly name: string
@@ -41,6 +43,7 @@ export interface AccessKeySpec {
   readonly expiresInMs?: number | undefined
 }
 
+/** `cluster.access`: credentials for people and programs, each with a role and revocable by itself. */
 export interface AccessKeys {
   /**
    * Creates a key. The key is made in this process, and the cluster gets only a hash of its public half.

@@ -28,11 +28,13 @@ export interface CertificateAuthority {
   readonly routes?: readonly RouteCertificate[]
 }
 
+/** `cluster.tokens`: replaces the secrets with which nodes join. */
 export interface Tokens {
   /** Replaces this role's join token and returns the new join string. Existing members are not affected. */
   rotate(role: NodeRole, o?: Call): Promise<string>
 }
 
+/** `cluster.ca`: shows and replaces the root that signs the certificates of nodes. */
 export interface Authority {
   /** Lists the root certificates, the state of a rotation, and the certificates of routes. */
   show(o?: Call & { readonly certificates?: boolean | undefined }): Promise<CertificateAuthority>

@@ -7,6 +7,7 @@ import { returns, verb } from './define.js'
 import type { Offer } from './peers/bulk.js'
 import { bytes, count, nothing, shortText } from './schemas.js'
 
+/** Lets the caller follow or abort an upload. */
 export interface TransferOptions {
   /** Stops the transfer. A repeat goes on where it stopped. */
   readonly signal?: AbortSignal | undefined
@@ -14,11 +15,13 @@ export interface TransferOptions {
   readonly onProgress?: ((doneBytes: number, sizeBytes: number) => void) | undefined
 }
 
+/** How `blobs.put` reports progress, and what its errors call the blob. */
 export interface PutBlobOptions extends TransferOptions {
   /** Names the bytes in errors, such as `./site`. Default: the path or the digest. */
   readonly what?: string | undefined
 }
 
+/** The digest under which `blobs.put` stored the bytes, and how many of them had to travel. */
 export interface SentBlob {
   /** `sha256:` and the hash of the bytes. A spec names the blob by it. */
   readonly digest: string
@@ -28,6 +31,7 @@ export interface SentBlob {
   readonly sentBytes: number
 }
 
+/** `cluster.blobs`: stores bytes under their digest, so that nodes can fetch them. */
 export interface Blobs {
   /**
    * Stores a file, given by its path, or bytes. Resolves when two nodes hold them, if there are two. A blob that no service

@@ -2,6 +2,7 @@
 import type { HostProblem } from '../model/host-problem.js'
 import type { Call } from './call.js'
 
+/** Narrows `doctor` to one node, or to the checks of hosts. */
 export interface DoctorOptions extends Call {
   /** The name or id of the node that is to be stopped. Default: any one manager. */
   readonly node?: string | undefined
@@ -9,6 +10,7 @@ export interface DoctorOptions extends Call {
   readonly only?: 'hosts' | undefined
 }
 
+/** The verdict of `doctor` on stopping a peer now, with its reasons. */
 export interface Diagnosis {
   /** True if no finding has the state `stop`. */
   readonly safe: boolean
@@ -18,6 +20,7 @@ export interface Diagnosis {
 
 export type Check = 'quorum' | 'nodes' | 'addresses' | 'releases' | 'certificates' | 'clocks' | 'log' | 'datagrams' | 'disks'
 
+/** The result of one check by `doctor`, with a remedy if something is wrong. */
 export interface Finding {
   /** The check that found it. */
   readonly check: Check | HostProblem['check'] | 'services' | 'copies'

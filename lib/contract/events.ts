@@ -6,6 +6,7 @@ import type { NamespaceRef } from '../model/namespace.js'
 import { returns, verb } from './define.js'
 import { count, restrictedTo } from './schemas.js'
 
+/** One entry of the history that `cluster.events` yields. */
 export interface ClusterEvent extends EventFacts {
   /** Rises with each event. */
   readonly id: number
@@ -19,6 +20,7 @@ export interface ClusterEvent extends EventFacts {
   readonly stale?: boolean
 }
 
+/** Where `events` and `audit` begin, and whether they wait for new entries. */
 export interface EventOptions {
   /** Default: all events that are kept. */
   readonly since?: Date | undefined

@@ -10,6 +10,7 @@ import type { List } from './objects.js'
 import { bytes, count, labels, nothing, shortText, spec } from './schemas.js'
 import type { PushOptions, StoredImage } from './stored-images.js'
 
+/** The files and settings from which `images.build` makes an image. */
 export interface BuildSpec extends BuildSettings {
   /** A directory on the caller's host, or the files themselves by their relative paths. Then no disk is read. */
   readonly context: string | Readonly<Record<string, string | Uint8Array>>
@@ -17,6 +18,7 @@ export interface BuildSpec extends BuildSettings {
   readonly dockerfileInline?: string | undefined
 }
 
+/** Lets the caller of `images.build` read the output, follow the upload, or abort. */
 export interface BuildOptions {
   /** Stops the build. */
   readonly signal?: AbortSignal | undefined
@@ -26,6 +28,7 @@ export interface BuildOptions {
   readonly onProgress?: ((doneBytes: number, sizeBytes: number) => void) | undefined
 }
 
+/** The reference by which a spec can use a build's result, and where that image is. */
 export interface BuiltImage {
   /** The value for `task.image`. A pushed image includes its digest. */
   readonly image: string
@@ -39,6 +42,7 @@ export interface BuiltImage {
   readonly nodeName: string
 }
 
+/** `cluster.images`: resolves tags, builds images, and manages those that the cluster stores. */
 export interface Images {
   /**
    * Returns the spec as a deploy would store it now, with its tag resolved. Changes nothing.
@@ -67,6 +71,7 @@ export interface Images {
   remove(image: string, o?: Call & { readonly force?: boolean | undefined }): Promise<void>
 }
 
+/** The credentials that `registries.login` stores for one registry. */
 export interface LoginSpec {
   /** Host and port. Default `docker.io`. */
   readonly registry?: string | undefined
@@ -88,6 +93,7 @@ export interface Registry {
   readonly updatedAt: Date
 }
 
+/** `cluster.registries`: the logins with which nodes pull private images. */
 export interface Registries {
   /**
    * Stores a login for the tasks and builds of this namespace. If the leader cannot reach the registry, `unchecked` says why.

@@ -6,11 +6,13 @@ import type { LogLine } from './logs.js'
 /** A service spec whose name is optional. By default the job is one task that is not retried. */
 export type JobSpec = Omit<ServiceSpec, 'name'> & { readonly name?: string | undefined }
 
+/** The options of a call, and the input that `jobs.run` hands to the task. */
 export interface JobRunOptions extends Call {
   /** The task's `SKEIN_PAYLOAD`: text as it is, other data as JSON. At most 64 KiB. */
   readonly payload?: unknown
 }
 
+/** The last event of a run, which says how its task ended. */
 export interface JobExit {
   /** Tells the exit from a line of output. */
   readonly type: 'exit'
@@ -20,6 +22,7 @@ export interface JobExit {
   readonly why: string
 }
 
+/** What a run of `jobs.run` yields: lines of output, and then its exit. */
 export type JobEvent = ({ readonly type: 'output' } & LogLine) | JobExit
 
 /** Yields the output, then the exit. Leaving the loop early, or aborting while reading, stops and removes the job. */
@@ -32,6 +35,7 @@ export interface JobRun extends AsyncIterable<JobEvent> {
   wait(): Promise<JobExit>
 }
 
+/** `cluster.jobs`: runs a task once, and streams its output. */
 export interface Jobs {
   /**
    * Starts a job that is removed after its end. Iterate over the result, or await it for the created job.

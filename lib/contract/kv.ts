@@ -9,6 +9,7 @@ import { returns, verb } from './define.js'
 import type { List, Version } from './objects.js'
 import { bytes, count, key, ref } from './schemas.js'
 
+/** A key with its value, and the version of its last write. */
 export interface KeyEntry {
   /** The whole key, with its prefix. */
   readonly key: string
@@ -32,11 +33,13 @@ export interface KeyReading {
   readonly expiresAt?: Date
 }
 
+/** The entries that `kv.list` yields, and the version from which a watch can continue. */
 export interface KeyList extends AsyncIterable<KeyEntry> {
   /** The version of the store when the list began, also if it is empty. Pass it to `watch` as `since`. */
   readonly version: Promise<Version>
 }
 
+/** Where `kv.list` begins, and how many entries it yields. */
 export interface KeyListOptions extends Call {
   /** The largest number of entries. Default: all. */
   readonly limit?: number | undefined
@@ -54,10 +57,12 @@ export interface KeyLifetime {
   readonly ephemeral?: boolean | undefined
 }
 
+/** A condition on a key's version or value. A transaction writes only if all its conditions hold. */
 export type KeyCheck =
   | { readonly key: string; readonly version: Version | 'absent' }
   | { readonly key: string; readonly value: Uint8Array | string }
 
+/** A put or a delete within `kv.transaction`. */
 export type KeyWrite =
   | ({ readonly key: string; readonly value: Uint8Array | string } & KeyLifetime)
   | { readonly key: string; readonly delete: true }
@@ -80,6 +85,7 @@ export type KeyChange =
   /** No manager has confirmed the stream for 15 s. Repeats until the stream continues, which loses nothing. */
   | { readonly type: 'stale'; readonly version: Version }
 
+/** `cluster.kv`: small values that the managers replicate, with transactions and watches. */
 export interface KV {
   /**
    * Reads a key, and resolves with undefined if it does not exist. With `stale`, returns the contacted manager's local value,

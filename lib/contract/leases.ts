@@ -17,21 +17,25 @@ export interface Turn {
   readonly node: string
 }
 
+/** What the work of `cron` receives: a turn, and the time for which it was due. */
 export interface ScheduledTurn extends Turn {
   /** The time of the schedule that this run serves. The run may begin later. */
   readonly scheduledFor: Date
 }
 
+/** How long the cluster waits for a silent holder before another may take over. */
 export interface LeaseOptions {
   /** How long the cluster waits for a silent holder. The lease renews itself. Default 10,000, and 5,000 for `onLeader`. */
   readonly leaseMs?: number | undefined
 }
 
+/** How long to wait for a lock that is held, and the lease under which to hold it. */
 export interface LockOptions extends Call, LeaseOptions {
   /** How long to wait for other holders. 0 tries once. Default: no limit. */
   readonly waitMs?: number | undefined
 }
 
+/** A schedule's time zone, its handling of missed times, and the time limit of a run. */
 export interface CronOptions extends LeaseOptions {
   /** An IANA name such as `Europe/Rome`. Default: UTC. */
   readonly timezone?: string | undefined
@@ -41,6 +45,7 @@ export interface CronOptions extends LeaseOptions {
   readonly timeoutMs?: number | undefined
 }
 
+/** An exclusive hold on a name. Its signal aborts when the hold is lost. */
 export interface Lock extends AsyncDisposable {
   /** The name that was asked for. */
   readonly name: string
@@ -58,6 +63,7 @@ export interface Registration extends Disposable, AsyncDisposable {
   stop(): Promise<void>
 }
 
+/** A process that holds a lock or a duty, or waits for it. */
 export interface Claimant {
   /** The id of the peer's node, or a client's generated id. */
   readonly node: string
@@ -67,6 +73,7 @@ export interface Claimant {
   readonly since: Date
 }
 
+/** Where and when a duty ran, and with what outcome. */
 export interface DutyRun<Fence = bigint> {
   /** The id of the peer's node, or a client's generated id. */
   readonly node: string
@@ -109,6 +116,7 @@ export interface Duty<Fence = bigint> {
   readonly schedule?: { readonly expression: string; readonly timezone: string; readonly missed: 'skip' | 'run-once' }
 }
 
+/** `cluster.locks`: mutual exclusion between processes, with fencing numbers. */
 export interface Locks {
   /**
    * Waits for the lock, in order of asking. `signal` cancels only the wait. Locks are not reentrant.
@@ -144,6 +152,7 @@ export interface Locks {
   list(o?: Call): Promise<List<Duty>>
 }
 
+/** `cluster.duties`: shows and steers the singletons and schedules of all processes. */
 export interface Duties {
   /** Leader work, singletons, schedules and locks, by name. */
   list(o?: Call): Promise<List<Duty>>

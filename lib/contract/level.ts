@@ -2,6 +2,7 @@
 import type { LevelObstacle } from '../model/level.js'
 import type { Call } from './call.js'
 
+/** The cluster's feature level, and what keeps it from rising. */
 export interface LevelStatus {
   /** The set of features that all managers understand. */
   readonly level: number
@@ -11,6 +12,7 @@ export interface LevelStatus {
   readonly stale?: boolean
 }
 
+/** `cluster.level`: shows the feature level, and holds it back during an upgrade. */
 export interface Level {
   /** The cluster's level, and the managers that keep it from rising. */
   show(o?: Call): Promise<LevelStatus>

@@ -8,6 +8,7 @@ import type { Checked } from './define.js'
 import { returns, verb } from './define.js'
 import { count, ref } from './schemas.js'
 
+/** One line of output, with the task and the node that it came from. */
 export interface LogLine {
   /** The task that wrote the line. In an access log, the task that got the request, or '' if none did. */
   readonly task: string

@@ -41,6 +41,7 @@ export interface StateMachine<C, R, Q = unknown, A = unknown> {
  */
 export type MachineMaker = (namespace: string) => StateMachine<unknown, unknown> | undefined
 
+/** How fresh the answer to a query of a state machine must be. */
 export interface ReadOptions extends Call {
   /**
    * `linearizable` (default) sees every command acknowledged before the call. `lease` currently does the same.
@@ -93,6 +94,7 @@ export interface MachineInfo {
   readonly faults?: readonly CopyFault[]
 }
 
+/** What is wrong with one manager's copy of a state machine. */
 export interface CopyFault {
   /** The manager's name. */
   readonly manager: string
@@ -100,6 +102,7 @@ export interface CopyFault {
   readonly message: string
 }
 
+/** Lists and removes the state machines that apps have replicated. */
 export interface Machines {
   /** The machines that have received a command. */
   list(o?: Call): Promise<List<MachineInfo>>
@@ -111,6 +114,7 @@ export interface Machines {
   remove(name: string, o?: Call): Promise<void>
 }
 
+/** The members of a peer or client that put an app's own state machines on the cluster's log. */
 export interface Replication {
   /**
    * Returns the handle of a state machine. On a peer it also names the machine, as the option `machines` does. On a manager it

@@ -21,6 +21,7 @@ export interface Namespace extends Meta, NamespaceSettings {
   readonly isPurging?: true
 }
 
+/** A namespace, and how much of each quota it uses. */
 export interface NamespaceDetail extends Namespace {
   /** Each quota that holds, beside its use. */
   readonly usage: { readonly [Name in keyof Quota]-?: QuotaUse }
@@ -38,6 +39,7 @@ export interface EarlierData {
   readonly nodeNames: readonly string[]
 }
 
+/** The name and the first settings that `namespaces.create` takes. */
 export interface NamespaceSpec extends SettingsChange {
   /** 1 to 40 small letters, digits and `-`. */
   readonly name: string
@@ -71,6 +73,7 @@ export interface CheckedChange {
   readonly configs?: readonly SizedPayload[] | undefined
 }
 
+/** A secret or config without its data, for checking a change against quotas. */
 export interface SizedPayload {
   /** The name of the secret or config. */
   readonly name: string
@@ -100,6 +103,7 @@ export interface NamespaceContent {
   readonly names: readonly string[]
 }
 
+/** Makes `namespaces.remove` also remove all that the namespace holds. */
 export interface PurgeOptions extends Call {
   /** Also removes all that the namespace holds, including the data in its volumes and their copies. */
   readonly purge: boolean
@@ -107,6 +111,7 @@ export interface PurgeOptions extends Call {
   readonly wait?: boolean | undefined
 }
 
+/** `cluster.namespaces`: divides a cluster among teams, and sets what each may use. */
 export interface Namespaces {
   /**
    * Creates a namespace, with a network `default` of its own.

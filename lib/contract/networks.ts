@@ -21,6 +21,7 @@ export interface Network extends Meta {
   readonly engine?: EngineNetwork
 }
 
+/** What `networks.create` takes. Only the name is required. */
 export interface NetworkSpec {
   /** Unique among the cluster's networks. */
   readonly name: string
@@ -32,6 +33,7 @@ export interface NetworkSpec {
   readonly note?: string | undefined
 }
 
+/** `cluster.networks`: the groups in which services find each other by name. */
 export interface Networks {
   /**
    * Creates a network. A service joins it by naming it in `task.networks`.
@@ -92,6 +94,7 @@ export interface EndpointChange {
   readonly next: Endpoint | undefined
 }
 
+/** Narrows endpoints to those of one service or one network. */
 export interface EndpointFilter {
   /** Name or id of a service. */
   readonly service?: string | undefined

@@ -12,6 +12,7 @@ import type { List, Meta } from './objects.js'
 import { byRef, count, labelChange, nodeRole, nothing, ref, shortText } from './schemas.js'
 import type { VolumeTransfer } from './transfers.js'
 
+/** The cluster's record of one peer: its role, state, labels and resources. */
 export interface Node extends Meta {
   /** Unique in the cluster. */
   readonly name: string
@@ -76,6 +77,7 @@ export interface ReportedLoad extends NodeLoad {
   readonly closedPorts?: readonly ClosedPort[]
 }
 
+/** `cluster.nodes`: lists the peers, and changes their availability, labels and roles. */
 export interface Nodes {
   /** Looks up by name, id or unique id prefix of at least six characters. */
   get(ref: string, o?: Call): Promise<Node>
@@ -131,6 +133,7 @@ export interface Nodes {
   remove(ref: string, o?: Call & { readonly force?: boolean | undefined }): Promise<void>
 }
 
+/** How long `nodes.drain` allows for moving tasks, and whether bound data moves too. */
 export interface DrainCall extends WaitingCall {
   /** First moves the node's bound data to other nodes, and waits for that without a deadline. If a move fails, nothing is drained. */
   readonly moveVolumes?: boolean | undefined

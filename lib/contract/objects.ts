@@ -3,6 +3,7 @@
 /** Raft index of the last change; opaque, comparable. */
 export type Version = number
 
+/** The id, version and dates that stored objects have in common. */
 export interface Meta {
   /** Chosen by the cluster. Unlike a name, it stays with this one object. */
   readonly id: string
@@ -28,6 +29,7 @@ export interface List<T> {
   readonly stale: boolean
 }
 
+/** Narrows a list by name and by labels. */
 export interface Filter {
   /** Only objects whose name begins with this text. */
   readonly name?: string | undefined

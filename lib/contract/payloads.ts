@@ -28,9 +28,12 @@ export interface PayloadSpec {
   readonly note?: string | undefined
 }
 
+/** The name and data that `secrets.create` stores. */
 export type SecretSpec = PayloadSpec
+/** The name and data that `configs.create` stores. */
 export type ConfigSpec = PayloadSpec
 
+/** `cluster.secrets`: values that only tasks can read. */
 export interface Secrets {
   /**
    * Stores a secret, encrypted. A service reads it by naming it in `task.secrets`.
@@ -68,11 +71,13 @@ export interface Config extends Meta {
   readonly sizeBytes: number
 }
 
+/** What `configs.get` returns. Lists leave the data out. */
 export interface ConfigWithData extends Config {
   /** The stored bytes. */
   readonly data: Uint8Array
 }
 
+/** `cluster.configs`: files for tasks, which operators can read back. */
 export interface Configs {
   /**
    * Stores a config. A service reads it by naming it in `task.configs`.

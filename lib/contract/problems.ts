@@ -55,6 +55,7 @@ export interface Problem {
   readonly unknown?: string
 }
 
+/** What is wrong now, worst first, and how complete and fresh that knowledge is. */
 export interface ProblemList {
   /** The worst first, and at most 500. Empty if nothing is wrong. */
   readonly items: readonly Problem[]
@@ -68,6 +69,7 @@ export interface ProblemList {
   readonly asOf?: Date
 }
 
+/** Where `webhook.set` sends problems, and the secret that signs them. */
 export interface WebhookSpec {
   /** An `http:` or `https:` URL. A user and password in it are sent as basic authentication. */
   readonly url: string
@@ -75,6 +77,7 @@ export interface WebhookSpec {
   readonly secret?: string | undefined
 }
 
+/** The URL that learns of problems, and why deliveries fail if they do. It never shows the secret. */
 export interface Webhook {
   /** The URL, with `***` in place of a password. */
   readonly url: string

@@ -45,6 +45,7 @@ export interface QueueSettings {
   readonly keepMs?: number | null | undefined
 }
 
+/** How many jobs a queue has in each state, with its size and its workers. */
 export interface QueueStatus {
   /** The name that `createQueue` was given. */
   readonly name: string
@@ -76,6 +77,7 @@ export interface QueueStatus {
   readonly totals: QueueTotals
 }
 
+/** When, where and why one attempt at a job failed. */
 export interface QueueJobError {
   /** Counts from 1. */
   readonly attempt: number
@@ -91,6 +93,7 @@ export interface QueueJobError {
   readonly stack?: string
 }
 
+/** A job as lists show it, without its data and its result. */
 export interface QueueJobSummary {
   /** Unique among the kept jobs of its queue. */
   readonly id: string
@@ -116,6 +119,7 @@ export interface QueueJobSummary {
   readonly errors: readonly QueueJobError[]
 }
 
+/** A job with its data and its result, as `queues.job` returns it. */
 export interface QueueJob<Data = unknown, Result = unknown> extends QueueJobSummary {
   /** As it was added. */
   readonly data: Data
@@ -123,6 +127,7 @@ export interface QueueJob<Data = unknown, Result = unknown> extends QueueJobSumm
   readonly result: Result | undefined
 }
 
+/** One answer of `queues.jobs`. Pass `next` as `after` to read on. */
 export interface QueueJobPage {
   /** By state, and within a state by `at`. */
   readonly items: readonly QueueJobSummary[]
@@ -130,6 +135,7 @@ export interface QueueJobPage {
   readonly next?: string
 }
 
+/** Chooses the state and the page that `queues.jobs` lists. */
 export interface QueueJobFilter {
   /** Default: all states. */
   readonly state?: QueueJobState | undefined
@@ -139,6 +145,7 @@ export interface QueueJobFilter {
   readonly after?: string | undefined
 }
 
+/** Chooses the jobs that `queues.purge` removes, by state or by id. */
 export interface QueuePurge {
   /** Default: `completed` and `dead`, or with `ids` every state. `completed` includes `cancelled`. Active jobs are never removed. */
   readonly states?: readonly Exclude<QueueJobState, 'active'>[] | undefined
@@ -146,6 +153,7 @@ export interface QueuePurge {
   readonly ids?: readonly string[] | undefined
 }
 
+/** `cluster.queues`: an operator's view of job queues. Apps add and run jobs through `skein/queue`. */
 export interface Queues {
   /** Lists the queues that have a job or a setting. */
   list(o?: Call): Promise<List<QueueStatus>>

@@ -7,6 +7,7 @@ import { returns, verb } from './define.js'
 import type { List } from './objects.js'
 import { nothing } from './schemas.js'
 
+/** The answer to holding or releasing a service's requests. It names the nodes that have not confirmed. */
 export interface Hold {
   /** The service's name. */
   readonly service: string
@@ -14,6 +15,7 @@ export interface Hold {
   readonly unconfirmed: readonly string[]
 }
 
+/** One check that `why` makes on the way from a URL to a task. */
 export interface PathStep {
   /** What was checked. */
   readonly step: 'name' | 'listening node' | 'route' | 'certificate' | 'option' | 'healthy task' | 'port' | 'tunnel' | 'answer'
@@ -67,6 +69,7 @@ export interface Certificate extends RouteCertificate {
   readonly renewing?: boolean
 }
 
+/** `cluster.certificates`: lists and renews the TLS certificates of HTTP routes. */
 export interface Certificates {
   /** Lists the certificates of the namespace's routes, by host. */
   list(o?: Call): Promise<List<Certificate>>

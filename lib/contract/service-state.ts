@@ -10,6 +10,7 @@ import type { ServiceSpec } from '../model/service.js'
 import type { Shortage } from '../model/shortage.js'
 import type { Meta } from './objects.js'
 
+/** A stored spec, with the present state of its tasks and its rollout. */
 export interface Service extends Meta {
   /** The name in the spec. */
   readonly name: string
@@ -126,6 +127,7 @@ export interface JobStatus {
   readonly lastSkipped?: { readonly from: Date; readonly to: Date; readonly why: string }
 }
 
+/** When a run of a job's service began, and how it ended. */
 export interface PastRun {
   /** The `specVersion` of the run's tasks. */
   readonly specVersion: number

@@ -15,6 +15,7 @@ import type { Service } from './service-state.js'
 import type { ServiceOutcome, ServiceWaitOptions } from './waiting.js'
 import type { FollowOptions, Progress } from './watch.js'
 
+/** Whether `services.replace` waits, and which of its refusals the caller overrides. */
 export interface ReplaceOptions extends WaitingCall {
   /**
    * These services lose the routes and published ports that the new spec has. That is one write, so no request finds the route
@@ -26,16 +27,19 @@ export interface ReplaceOptions extends WaitingCall {
   readonly acceptMissingImage?: boolean | undefined
 }
 
+/** Chooses lines from the output of a service's tasks, or from its access log. */
 export interface ServiceLogOptions extends LogSearchOptions {
   /** Yields one line of JSON for each request by route, instead of the tasks' output. It needs cluster level 5. Default false. */
   readonly access?: boolean | undefined
 }
 
+/** The options of a call, and more variables for the command of `services.run`. */
 export interface ServiceRunOptions extends Call {
   /** Variables that win over the service's own. */
   readonly env?: Readonly<Record<string, string>> | undefined
 }
 
+/** How far the upload of one file or folder has come. */
 export interface SendProgress {
   /** The path that is being sent. */
   readonly what: string
@@ -45,6 +49,7 @@ export interface SendProgress {
   readonly sizeBytes: number
 }
 
+/** Lets the caller follow or abort `services.sendFiles`. */
 export interface SendOptions {
   /** Ends the upload. A later call goes on where it stopped. */
   readonly signal?: AbortSignal | undefined
@@ -52,6 +57,7 @@ export interface SendOptions {
   readonly onProgress?: ((event: SendProgress) => void) | undefined
 }
 
+/** `cluster.services`: creates, changes and follows what should run. */
 export interface Services extends ServiceRollouts {
   /**
    * Creates a service. Resolves once it is recorded, or with `wait: true` once its tasks run.

@@ -11,6 +11,7 @@ import type { StackChange, StackRelease } from './releases.js'
 import type { Service } from './service-state.js'
 import type { GoalOutcome, LongCall, ServiceOutcome, WaitEvent } from './waiting.js'
 
+/** `cluster.stacks`: deploys, rolls back and removes the services of Compose files. */
 export interface Stacks {
   /**
    * Creates and updates what the stack defines, and waits until its services run. A deploy writes only what differs, so after a
@@ -117,6 +118,7 @@ export interface StackFromText {
   readonly dir?: string | undefined
 }
 
+/** Whether a stack's plan includes builds, and the removal of services that its files no longer name. */
 export interface PlanOptions extends LongCall<StackEvent> {
   /** Removes the stack's services that the source no longer names, once the others work. Default false. */
   readonly prune?: boolean | undefined
@@ -124,6 +126,7 @@ export interface PlanOptions extends LongCall<StackEvent> {
   readonly build?: boolean | undefined
 }
 
+/** The options of a plan, the conditions under which `stacks.deploy` writes, and whether it waits. */
 export interface DeployOptions extends PlanOptions {
   /** With false, resolves once everything is written. A deploy that prunes still waits for the new services. Default true. */
   readonly wait?: boolean | undefined
@@ -133,13 +136,16 @@ export interface DeployOptions extends PlanOptions {
   readonly confirm?: ((diff: StackDiff) => boolean | Promise<boolean>) | undefined
 }
 
+/** Chooses the release to which a stack would return. */
 export interface RollbackPlanOptions extends LongCall<StackEvent> {
   /** The `number` of a release. Default: the last release that succeeded before the newest. */
   readonly to?: number | undefined
 }
 
+/** The release to which `stacks.rollback` returns, with the conditions and the wait of a deploy. */
 export interface StackRollbackOptions extends RollbackPlanOptions, Pick<DeployOptions, 'wait' | 'ifVersion' | 'confirm'> {}
 
+/** Whether `stacks.remove` waits for the tasks to end, and how it reports progress. */
 export interface RemoveStackOptions extends LongCall<StackEvent> {
   /** With false, does not wait for the end of the last processes. Default true. */
   readonly wait?: boolean | undefined
@@ -195,6 +201,7 @@ export interface PlannedFiles {
   readonly why?: string
 }
 
+/** What a deploy or a rollback would change, with the steps for each service. */
 export interface StackPlan extends StackDiff {
   /** The steps of each service that changes or cannot be placed. A service whose image is still to be built has none. */
   readonly services: readonly ServicePlan[]
@@ -274,6 +281,7 @@ export type StackEvent =
   /** The last event of a deploy that rejects after it has begun to write. */
   | { readonly type: 'failed'; readonly error: unknown; readonly result: DeployResult }
 
+/** A stack as lists show it: its services, and how many of their tasks run. */
 export interface StackSummary {
   /** The stack's name. */
   readonly name: string
@@ -287,6 +295,7 @@ export interface StackSummary {
   readonly desired: number
 }
 
+/** A stack's services, secrets, configs and networks, as `stacks.get` returns them. */
 export interface StackDetails extends StackSummary {
   /** The stack's secrets, without their values. */
   readonly secrets: readonly Secret[]

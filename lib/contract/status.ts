@@ -4,6 +4,7 @@ import type { NodeRole } from '../model/node.js'
 import { returns, verb } from './define.js'
 import { nothing } from './schemas.js'
 
+/** One peer's view of itself, the leader and the quorum. */
 export interface Status {
   /** The cluster's id. */
   readonly cluster: string

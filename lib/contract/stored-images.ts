@@ -28,6 +28,7 @@ export interface StoredImage {
   readonly updatedAt: Date
 }
 
+/** The local engine and the platform from which `images.push` takes an image. */
 export interface PushOptions extends TransferOptions {
   /** The Unix socket of the engine that has the image. Default: the one in DOCKER_HOST, or a usual one. */
   readonly socket?: string | undefined

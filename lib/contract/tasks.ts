@@ -10,6 +10,7 @@ import type { List, Meta } from './objects.js'
 import { type TaskAnswer, taskRequestSchema } from './peers/task-access.js'
 import { byRef, ref } from './schemas.js'
 
+/** One attempt to run a replica of a service. A restart makes a new task. */
 export interface Task extends Meta {
   /** `web.1` */
   readonly name: string
@@ -82,6 +83,7 @@ export interface TaskExecOptions extends Omit<ExecOptions, 'input' | 'signal'> {
   readonly onStart?: (() => void) | undefined
 }
 
+/** The IP addresses that a node reports for its tasks, or why it could not. */
 export interface TaskAddresses {
   /** IPv4 addresses by id. A task that does not run has none, and neither has a process that declares no port. */
   readonly addresses: Readonly<Record<string, string>>
@@ -91,6 +93,7 @@ export interface TaskAddresses {
   readonly stale?: boolean
 }
 
+/** `cluster.tasks`: the states and output of replicas, and commands inside them. */
 export interface Tasks {
   /** Looks up by id, id prefix or `service.slot`, which means the slot's newest task. */
   get(ref: string, o?: Call): Promise<Task>

@@ -6,6 +6,7 @@ import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import { bytes, count, key } from './schemas.js'
 
+/** Ends a subscription by a signal, and reports when it may have missed messages. */
 export interface SubscribeOptions {
   /** Ends the subscription. */
   readonly signal?: AbortSignal | undefined
@@ -19,6 +20,7 @@ export interface Subscription<Message = unknown> extends AsyncIterable<Message>,
   readonly ready: Promise<void>
 }
 
+/** Messages to all processes that subscribe now. They are never written to disk. */
 export interface Topics {
   /**
    * Sends a message at most once to each subscriber of the topic, also in this process. Resolves when the leader has it.

@@ -78,6 +78,7 @@ export interface TransferCall extends Call {
   readonly onProgress?: ((transfer: VolumeTransfer) => void) | undefined
 }
 
+/** The node to which a volume is restored, and whether the restore is forced. */
 export interface RestoreCall extends TransferCall {
   /** The node that gets the data. Default: the volume's node if it can run the tasks, or else another. */
   readonly to?: string | undefined
@@ -85,6 +86,7 @@ export interface RestoreCall extends TransferCall {
   readonly force?: boolean | undefined
 }
 
+/** Where `volumes.import` unpacks an archive, what it accepts, and how it reports progress. */
 export interface ImportCall extends Omit<RestoreCall, 'wait'> {
   /** With false, returns once the archive has arrived and its restore is recorded. Default true. */
   readonly wait?: boolean | undefined
@@ -96,6 +98,7 @@ export interface ImportCall extends Omit<RestoreCall, 'wait'> {
   readonly onWarning?: ((text: string) => void) | undefined
 }
 
+/** Chooses the data that `volumes.export` archives, and follows its progress. */
 export interface ExportCall extends Pick<TransferCall, 'signal' | 'onProgress'> {
   /** Exports the copy with this id, or the `newest`, and leaves the tasks alone. */
   readonly copy?: string | undefined
@@ -107,6 +110,7 @@ export interface ExportCall extends Pick<TransferCall, 'signal' | 'onProgress'> 
   readonly onWarning?: ((text: string) => void) | undefined
 }
 
+/** The calls of `cluster.volumes` that move, copy and restore data. */
 export interface VolumeTransfers {
   /**
    * Moves a volume or a bound path to a node, with the data that the same tasks mount. A repeated call finds the move under way.

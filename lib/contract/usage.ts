@@ -86,6 +86,7 @@ export interface TaskUsage extends UsageFigures, GaugeUsage {
   readonly nodeName: string
 }
 
+/** What each service and node uses now, and which nodes have not reported. */
 export interface ClusterUsage {
   /** By name. */
   readonly services: readonly ServiceUsage[]
@@ -97,6 +98,7 @@ export interface ClusterUsage {
   readonly stale: boolean
 }
 
+/** What each task uses now, and which nodes have not reported. */
 export interface TaskUsageList extends List<TaskUsage> {
   /** The names of the nodes that were asked and did not answer. */
   readonly unreported: readonly string[]
@@ -108,6 +110,7 @@ export interface UsagePoint extends UsageFigures, HostUsage {
   readonly at: Date
 }
 
+/** Recent measurements at even steps, as for a chart. */
 export interface UsageHistory {
   /** The time from one point to the next. */
   readonly stepMs: number
@@ -117,6 +120,7 @@ export interface UsageHistory {
   readonly stale: boolean
 }
 
+/** `cluster.usage`: processor use, memory and requests, now and during the last hour. */
 export interface Usage {
   /**
    * What each service and each node uses now. The managers have these figures, so the call asks no node.

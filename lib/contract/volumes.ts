@@ -10,6 +10,7 @@ import type { List } from './objects.js'
 import { nothing, shortText, spec } from './schemas.js'
 import type { VolumeTransfers } from './transfers.js'
 
+/** Named data of containers, with the node that holds it and the services that mount it. */
 export interface Volume {
   /** The volume's namespace. Absent in `default`. */
   readonly namespace?: string
@@ -33,6 +34,7 @@ export interface Volume {
   readonly isCopyOverdue?: boolean
 }
 
+/** What one node's engine has under a volume's name. */
 export interface VolumeCopy {
   /** The id of the node whose engine has this copy. */
   readonly node: string
@@ -46,6 +48,7 @@ export interface VolumeCopy {
   readonly labels: Readonly<Record<string, string>>
 }
 
+/** `cluster.volumes`: the data of containers, and the nodes to which it is bound. */
 export interface Volumes extends VolumeTransfers {
   /** Lists the volumes and bound paths, with their nodes and services. */
   list(o?: Call): Promise<List<Volume>>

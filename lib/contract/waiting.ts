@@ -88,11 +88,13 @@ export type WaitEvent =
   | { readonly type: 'unmet'; readonly outcomes: readonly GoalOutcome[]; readonly errors: readonly Error[] }
   | Remark
 
+/** What `services.wait` reports: progress, and after a failure the outcome of each service. */
 export type ServiceWaitEvent =
   | WaitEvent
   /** The last event of a call that rejects. */
   | { readonly type: 'failed'; readonly error: unknown; readonly services: readonly ServiceOutcome[] }
 
+/** Tells `services.wait` what kind of change it follows. */
 export interface ServiceWaitOptions extends LongCall<ServiceWaitEvent> {
   /**
    * What was done to the services. A `scale` does not wait for a paused rollout, and a `restart` waits for the run of a scheduled

@@ -7,6 +7,7 @@ import { returns, verb } from './define.js'
 import type { Meta, Version } from './objects.js'
 import { key } from './schemas.js'
 
+/** The sorts of objects whose changes `watch` can yield. */
 export type Kind = 'service' | 'task' | 'node' | 'network' | 'kv'
 
 /** A key in a watch event. Keys store no dates, so both dates are the time of the change, also in `was`. */
@@ -36,6 +37,7 @@ export type Change =
   /** The reader was too slow, or `since` is too old. List the objects again, then keep reading. */
   | { readonly type: 'resync'; readonly version: Version }
 
+/** The kinds of objects that `watch` covers, and the version after which it begins. */
 export interface WatchOptions {
   /** The kinds of object to watch. Default: all. */
   readonly kinds?: readonly Kind[] | undefined
@@ -48,6 +50,7 @@ export interface WatchOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+/** How far a service is from running its spec, in total and for each slot. */
 export interface Progress {
   /** The number of slots. */
   readonly desired: number
@@ -104,6 +107,7 @@ export type Goal =
   /** Every process on a drained node has ended. */
   | { readonly type: 'drained'; readonly node: string }
 
+/** How long to follow a goal, and how long tasks must run before it counts as reached. */
 export interface FollowOptions {
   /** Ends the wait with ERR_SKEIN_ABORTED. The change goes on. */
   readonly signal?: AbortSignal | undefined

@@ -59,6 +59,7 @@ export interface DriverHost {
   statusChanged(): void
 }
 
+/** The processors, memory and platform that a driver offers to the scheduler. */
 export interface DriverDescription {
   readonly cpus: number
   readonly memoryBytes: number
@@ -145,6 +146,7 @@ export interface UnitUsage {
 /** The log of a task that an earlier agent ran. */
 export type KeptLog = Pick<Unit, 'logs' | 'remove'>
 
+/** How a task ended, as its driver reports it. */
 export interface UnitEnd {
   /** Exit code; 128 + signal number when a signal ended it. */
   readonly code: number

@@ -23,6 +23,7 @@ export interface Autoscale {
   readonly wakeTimeoutMs?: number
 }
 
+/** Scales a service by a gauge that its own tasks serve over HTTP. */
 export interface AutoscaleMetric {
   /** The gauge's name, such as `jobs_waiting`. */
   readonly name: string
@@ -34,6 +35,7 @@ export interface AutoscaleMetric {
   readonly port?: number | string
 }
 
+/** Scales a service by the number of jobs in a queue. */
 export interface AutoscaleQueue {
   /** A queue in the service's namespace. */
   readonly name: string

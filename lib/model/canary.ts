@@ -58,6 +58,7 @@ export function periodOf({ rollout }: WithCanary): string {
   return `${rollout?.specVersion}@${rollout?.phaseAtMs}`
 }
 
+/** How many requests one version of a service got, and how many of them failed. */
 export interface RequestCount {
   /** Requests that have ended. */
   readonly requests: number
@@ -67,6 +68,7 @@ export interface RequestCount {
   readonly unanswered?: number | undefined
 }
 
+/** The requests of a canary beside those of the version that it would replace. */
 export interface VersionCounts {
   /** The requests of the new version. */
   readonly canary: RequestCount

@@ -4,6 +4,7 @@ import { SkeinError } from '../base/errors.js'
 import { parseHostPort } from '../base/host-port.js'
 import { isAddressRange } from './address-ranges.js'
 
+/** Where the dashboard listens, with which certificate, and behind which proxies. */
 export interface DashboardOptions {
   /** host:port. Default: a free port on loopback. */
   readonly listen?: string | undefined

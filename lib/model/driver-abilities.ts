@@ -3,6 +3,7 @@
 const engineAbilities = ['images', 'mounts', 'networks', 'limits', 'exec', 'stats', 'recover'] as const
 /** The words with which a driver declares what it can do. docs/guides/write-a-driver.md explains each. */
 export const driverAbilities = [...engineAbilities, 'remote'] as const
+/** Something that a spec may need of a driver. The scheduler places tasks by it. */
 export type DriverAbility = (typeof driverAbilities)[number]
 
 /** By driver name. A later release may add words, which this release keeps and ignores. */

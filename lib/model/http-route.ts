@@ -6,6 +6,7 @@ import type { RouteOptions } from './route-options.js'
 export const hostForm = /^(?=.{1,253}$)(?:\*|[-\w]{1,63})(?:\.[-\w]{1,63})*$/
 export const pathForm = /^(?=.{1,1024}$)(?!.*\/\.\.?(?:\/|$))(?!.*\/\/)\/[-\w.~%!$&'()+,;=:@/]*$/
 
+/** Sends the HTTP requests for a host and a path to a service's tasks. */
 export interface Route extends RouteOptions {
   /** A host name, or `*.example.com` for each name directly below it. Default `*`: any host. */
   readonly host?: string
@@ -44,6 +45,7 @@ export interface HttpPorts {
   readonly https: number
 }
 
+/** The authority and the account from which routes with `tls: 'acme'` get their certificates. */
 export interface AcmeOptions {
   /** The URL of the certificate authority's directory. Setting it accepts that authority's terms of service. */
   readonly directory: string

@@ -29,6 +29,7 @@ export interface JobSize {
   readonly parallel?: number
 }
 
+/** The times at which a job's service runs, and what happens when runs would overlap. */
 export interface Schedule {
   /** Five fields, six with seconds first, or a name such as `@daily`. */
   readonly cron: string

@@ -2,6 +2,7 @@
 
 export type Mount = VolumeMount | BindMount | TmpfsMount | FilesMount
 
+/** Mounts data that the node's engine manages. */
 export interface VolumeMount {
   /** A volume of the engine, which outlives the task if it has a name. */
   readonly type: 'volume'
@@ -25,6 +26,7 @@ export interface VolumeMount {
   readonly external?: boolean
 }
 
+/** Makes a path of the node visible inside a container. */
 export interface BindMount {
   /** A file or directory of the node. */
   readonly type: 'bind'
@@ -42,6 +44,7 @@ export interface BindMount {
   readonly propagation?: 'private' | 'rprivate' | 'shared' | 'rshared' | 'slave' | 'rslave'
 }
 
+/** Sends a file or folder of the caller's machine to the nodes, and mounts it there. */
 export interface FilesMount {
   /** A file or directory that is sent to every node that runs the task. See docs/guides/files.md. */
   readonly type: 'files'
@@ -61,6 +64,7 @@ export interface FilesMount {
   readonly shared?: boolean
 }
 
+/** A directory in memory, whose content ends with the container. */
 export interface TmpfsMount {
   /** A file system in memory, which ends with the task. */
   readonly type: 'tmpfs'

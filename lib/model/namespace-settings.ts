@@ -34,6 +34,7 @@ export interface ResourceDefaults {
   readonly limitPids?: number
 }
 
+/** What a namespace may use, and the resources that its tasks get by default. */
 export interface NamespaceSettings {
   /** The most that the namespace may use. */
   readonly quota?: Quota
@@ -51,6 +52,7 @@ export interface NamespaceSettings {
   readonly weight?: number
 }
 
+/** New values for some settings of a namespace. Null removes a quota or a default. */
 export interface SettingsChange extends Omit<NamespaceSettings, 'quota' | 'defaults' | 'ports'> {
   /** Added to the quotas. Null restores a quota's default. */
   readonly quota?: { readonly [Name in keyof Quota]?: number | null }

@@ -2,6 +2,7 @@
 
 export const dependencyConditions = ['service_started', 'service_healthy', 'service_completed_successfully'] as const
 
+/** Another service, and the state that it must reach before this service's tasks start. */
 export interface Dependency {
   /** The other service's name. */
   readonly service: string

@@ -6,6 +6,7 @@ export type Protocol = 'tcp' | 'udp'
 /** How a node chooses a task: the less busy of two random tasks, each task in turn, or by a hash of the client's address. */
 export type Balance = 'least-busy' | 'round-robin' | 'source'
 
+/** A port on which tasks listen, and how nodes publish it. */
 export interface Port {
   /** Routes and health checks can refer to the port by this name. */
   readonly name?: string

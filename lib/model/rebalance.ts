@@ -15,6 +15,7 @@ export interface RebalancePlan {
   readonly why?: string
 }
 
+/** A task that a rebalance would replace on another node. */
 export interface PlannedMove {
   /** `web.1` */
   readonly task: string

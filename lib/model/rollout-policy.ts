@@ -4,6 +4,7 @@ import type { ServiceMode } from './mode.js'
 
 export type UpdateOrder = 'stop-first' | 'start-first'
 
+/** The pace and order in which a rollout replaces tasks, and what it does when they fail. */
 export interface UpdatePolicy {
   /** Slots replaced at a time; 0: all. Default: one slot first, then as many as have run for `monitorMs`. */
   readonly parallelism?: number
@@ -40,6 +41,7 @@ export interface RollbackPolicy extends Omit<UpdatePolicy, 'onFailure' | 'skipPo
   readonly onFailure?: 'pause' | 'continue'
 }
 
+/** How many tasks must keep running during planned stops, such as a drain. */
 export interface AvailabilityBudget {
   /** Updates, drains and moves stop a task only if at least this many slots keep running. */
   readonly minRunning: number

@@ -1,6 +1,7 @@
 /** The options of a route: what the proxy does with a request besides passing it on. Pure. */
 import { isIP } from 'node:net'
 
+/** Who may use a route, and what the proxy does to its requests and responses. */
 export interface RouteOptions {
   /** Addresses and CIDR ranges of the only clients that are served. Others get status 403. Default: all. */
   readonly allow?: readonly string[]
@@ -30,6 +31,7 @@ export interface RouteOptions {
   readonly timeouts?: RouteTimeouts
 }
 
+/** The other origins whose pages may call a route, and what they may send and read. */
 export interface RouteCors {
   /** Origins such as `https://app.example.com`, or `*` for any. */
   readonly origins: readonly string[]
@@ -45,6 +47,7 @@ export interface RouteCors {
   readonly maxAgeMs?: number
 }
 
+/** How many requests a client may send to a route in a period. */
 export interface RateLimit {
   /** The requests that a client may send in each period, on average. */
   readonly requests: number
@@ -54,6 +57,7 @@ export interface RateLimit {
   readonly burst?: number
 }
 
+/** Makes a route ask for a name and a password, which it checks against a secret. */
 export interface BasicAuth {
   /** The name of a secret with lines `user:hash`, as `htpasswd` writes them: bcrypt, apr1 or SHA-1. */
   readonly secret: string
@@ -65,6 +69,7 @@ export interface BasicAuth {
   readonly removeHeader?: boolean
 }
 
+/** Makes a route ask another server whether each request may pass. */
 export interface ForwardAuth {
   /** Gets a GET for each request, such as `http://auth:9091/verify` for the service `auth`. Status 2xx lets the request pass. */
   readonly url: string
@@ -74,6 +79,7 @@ export interface ForwardAuth {
   readonly responseHeaders?: readonly string[]
 }
 
+/** The cookie by which a route sends a browser to the same task again. */
 export interface StickyCookie {
   /** The cookie's name. Default: `skein-` and a digest of the service's id. */
   readonly cookie?: string
@@ -89,6 +95,7 @@ export interface StickyCookie {
   readonly domain?: string
 }
 
+/** Chooses by size and type which responses of a route the proxy compresses. */
 export interface Compression {
   /** A response with a smaller `Content-Length` stays as it is. Default 1024. */
   readonly minBytes?: number
@@ -98,6 +105,7 @@ export interface Compression {
   readonly exceptTypes?: readonly string[]
 }
 
+/** How long the proxy waits for a task's response, and during silence. */
 export interface RouteTimeouts {
   /** From the end of the request to the head of the response. The client then gets status 504. Default: only `idleMs` applies. */
   readonly responseMs?: number

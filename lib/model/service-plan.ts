@@ -2,6 +2,7 @@
 import type { UpdateOrder } from './rollout-policy.js'
 import type { ServiceSpec } from './service.js'
 
+/** What writing a spec would do to a service and its tasks. `services.apply` carries it out. */
 export interface ServicePlan {
   /** The service's name. */
   readonly name: string
@@ -41,6 +42,7 @@ export interface FieldChange {
   readonly to?: unknown
 }
 
+/** One start, stop, replacement or move of a task that a change would cause. */
 export interface PlannedStep {
   /** From 1. The steps of a wave begin together. */
   readonly wave: number

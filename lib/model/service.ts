@@ -22,6 +22,7 @@ import type { Shortage } from './shortage.js'
 import type { SettingGroup } from './tenant.js'
 import type { VolumeBackup } from './volume-backup.js'
 
+/** What each task of a service runs, with its environment, mounts and checks. */
 export interface TaskTemplate {
   /** Runtime driver by name. Default: 'docker' with an `image`, otherwise 'process'. */
   readonly driver?: string
@@ -94,6 +95,7 @@ export interface TaskTemplate {
   readonly options?: unknown
 }
 
+/** Gives a task a stored secret, under a name of its choice. */
 export interface SecretUse extends FileAccess {
   /** The secret's name. */
   readonly secret: string
@@ -101,6 +103,7 @@ export interface SecretUse extends FileAccess {
   readonly target?: string
 }
 
+/** Gives a task a stored config as a file. */
 export interface ConfigUse extends FileAccess {
   /** The config's name. */
   readonly config: string
@@ -108,6 +111,7 @@ export interface ConfigUse extends FileAccess {
   readonly target?: string
 }
 
+/** Which nodes may run a service's tasks, and how the scheduler chooses among them. */
 export interface Placement {
   /** `node.labels.zone == eu` and the like; all must hold. */
   readonly constraints?: readonly string[]
@@ -125,6 +129,7 @@ export interface Placement {
   readonly rebalance?: boolean
 }
 
+/** Whether, how soon and how often a task that has ended is replaced. */
 export interface RestartPolicy {
   /** Which ends of a task lead to a replacement. A job's task that has succeeded is never replaced. Default 'any'. */
   readonly when?: 'any' | 'on-failure' | 'none'
@@ -136,6 +141,7 @@ export interface RestartPolicy {
   readonly windowMs?: number
 }
 
+/** What should run, how many times and where. The cluster keeps its tasks in line with it. */
 export interface ServiceSpec {
   /** Unique in the cluster: 1 to 63 letters, digits, `-` and `_`, with a letter or digit first and last. */
   readonly name: string

@@ -1,5 +1,6 @@
 /** A running task's output, commands and statistics, as drivers give them and clients get them. */
 
+/** The dimensions of a command's terminal, at its start or after a resize. */
 export interface TerminalSize {
   /** The width in characters. */
   readonly columns: number
@@ -7,6 +8,7 @@ export interface TerminalSize {
   readonly rows: number
 }
 
+/** The input, output and environment of a command that runs inside a task. */
 export interface ExecOptions {
   /** Aborts when the caller no longer waits for the command. */
   readonly signal: AbortSignal
@@ -31,6 +33,7 @@ export interface ExecOptions {
   readonly user?: string | undefined
 }
 
+/** One measurement of a running task's processor use, memory and traffic. */
 export interface UnitStats {
   /** Processor use over about a second; 1 is one core. */
   readonly cpus: number
@@ -47,6 +50,7 @@ export interface UnitStats {
   readonly writtenBytes?: number
 }
 
+/** Chooses the lines of a task's output, and whether to wait for more. */
 export interface LogOptions {
   /** Keep yielding new lines until the unit ends. Default false. */
   readonly follow?: boolean | undefined
@@ -60,6 +64,7 @@ export interface LogOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+/** One line of a task's output, as its driver reports it. */
 export interface UnitLogLine {
   /** The stream to which the task wrote. */
   readonly stream: 'stdout' | 'stderr'

@@ -22,6 +22,7 @@ export interface RestoreOptions {
   readonly name?: string | undefined
 }
 
+/** The directory that `restoreBackup` has prepared, and what the backup brought into it. */
 export interface RestoredCluster {
   /** The directory on which to start the first manager. */
   readonly dir: string

@@ -22,6 +22,7 @@ import { mapOf, nearest, wholeNumber } from '../model/validate.js'
 import { nowhere } from './address/listen.js'
 import type { ThreadOptions } from './thread-options.js'
 
+/** Where a peer keeps its state, how it finds its cluster, and what it can run. */
 export interface PeerOptions extends ThreadOptions {
   /** The directory for votes, log and keys. If omitted, state is kept in memory (tests, disposable workers). */
   readonly dir?: string | undefined

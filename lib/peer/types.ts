@@ -10,6 +10,7 @@ import type { Triage } from '../overlay/swim/index.js'
 import type { Transport } from '../overlay/transport/index.js'
 import type { LeaveOptions, StopOptions } from './stopping/stop-options.js'
 
+/** The names that `peer.on` takes, each with the arguments of its listener. */
 export interface PeerEvents {
   /**
    * A new leader is known, or a manager has lost the leader. A loss is reported once, however many terms the election takes.

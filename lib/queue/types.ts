@@ -27,6 +27,7 @@ export interface JobDefaults {
   readonly timeoutMs?: number | undefined
 }
 
+/** The id, delay and group of one job, and its changes to the queue's defaults. */
 export interface JobOptions extends JobDefaults {
   /** While a job with this id is kept, adding another changes nothing. Default: a new id. */
   readonly id?: string | undefined
@@ -52,8 +53,10 @@ export interface JobKeys {
   readonly writes?: readonly JobWrite[] | undefined
 }
 
+/** All that `Queue.add` takes: the job's settings, the keys that go with it, and the limits of the call. */
 export interface AddOptions extends JobOptions, JobKeys, QueueCall {}
 
+/** Ends the wait for a job's result. The job itself goes on. */
 export interface ResultOptions {
   /** Ends the wait with ERR_SKEIN_ABORTED. The job goes on. */
   readonly signal?: AbortSignal | undefined
@@ -61,6 +64,7 @@ export interface ResultOptions {
   readonly timeoutMs?: number | undefined
 }
 
+/** The id of a job that a queue has accepted, and a way to wait for its result. */
 export interface AddedJob<Result = unknown> {
   /** The given id, or the one that was made. */
   readonly id: string
@@ -95,6 +99,7 @@ export interface FailedJob<Data = unknown> extends Pick<Job<Data>, 'id' | 'data'
   readonly isDead: boolean
 }
 
+/** How many jobs a worker runs at once, under which lease, and how it stops and reports failures. */
 export interface WorkOptions<Data = unknown> {
   /** The most jobs that this worker runs at once. Default 1. */
   readonly concurrency?: number | undefined
@@ -106,6 +111,7 @@ export interface WorkOptions<Data = unknown> {
   readonly onFailed?: ((error: Error, job: FailedJob<Data>) => unknown) | undefined
 }
 
+/** Takes jobs from a queue and runs them in this process, until it is stopped. */
 export interface QueueWorker extends AsyncDisposable {
   /**
    * Takes no more jobs, and lets the running ones finish within `timeoutMs` (default: `stopMs`). The rest are aborted and wait
@@ -114,6 +120,7 @@ export interface QueueWorker extends AsyncDisposable {
   stop(o?: { readonly timeoutMs?: number | undefined }): Promise<void>
 }
 
+/** An app's handle for adding jobs under one name, and for working on them. */
 export interface Queue<Data = unknown, Result = unknown> {
   /** The same name means the same queue on every peer and client of a namespace. */
   readonly name: string

@@ -24,6 +24,7 @@ import { encodeRequest, type StateMachine, TypedMachine } from './typed-machine.
 
 type Inherited = Omit<RaftRunnerOptions, 'bootstrap' | 'stateMachine' | 'clock' | 'random'>
 
+/** What `Raft.open` needs: an identity, a transport and a state machine. */
 export interface RaftPeerOptions<C, R> extends Inherited {
   /** Receives the committed commands. It must be empty. */
   readonly stateMachine: StateMachine<C, R>
@@ -40,13 +41,16 @@ export interface RaftPeerOptions<C, R> extends Inherited {
   readonly random?: Random | undefined
 }
 
+/** The runner's status, and what the autopilot will do next. */
 export interface RaftPeerStatus extends RaftRunnerStatus {
   /** What the autopilot would do next and what it waits for; undefined when it is off, or on a peer that does not lead. */
   readonly autopilot: AutopilotPlan | undefined
 }
 
+/** How long `Raft.apply` waits, and the id that makes it safe to repeat. */
 export type ApplyOptions = ProposeOptions
 
+/** How fresh the state must be for a read, and how long to wait for that. */
 export interface ReadOptions extends WaitOptions {
   /**
    * `linearizable` (default) reflects every write acknowledged before the call.

@@ -14,6 +14,7 @@ import {
 import { changeConf, EMPTY_CONF } from './core/membership.js'
 import { inspectLog, type LogItem, type LogReport, listLog, RaftDisk } from './wal/index.js'
 
+/** Commands that a recovery from a lost quorum appends to the log. */
 export interface RecoveryOptions {
   /** Encoded state machine commands to append after the membership changes. Default: none. */
   readonly commands?: readonly Uint8Array[] | undefined

@@ -27,6 +27,7 @@ export const claims = {
   liveness: 'once the faults end, the group leads, commits, converges and goes quiet',
   'core-threw': 'the core throws nothing but its documented refusals',
 } as const
+/** One of the claims about Raft that the simulator verifies. */
 export type CheckName = keyof typeof claims
 
 /** A run violated an invariant. */

@@ -15,6 +15,7 @@ import type { SimHooks } from './sim-world.js'
  */
 export type Incident = 'broken-link' | 'sleeper' | 'leader-dies'
 
+/** The seed and the incident of one simulated change of leader. */
 export interface FailoverOptions {
   /** A whole number; the same one gives the same run. */
   readonly seed: number

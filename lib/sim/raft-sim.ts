@@ -14,6 +14,7 @@ import { canLose, chooseCore } from './survivors.js'
 import { describeEvent } from './trace.js'
 import { type SimGroup, Workload } from './workload.js'
 
+/** The seed that determines a simulation, and the faults and checks that it leaves out. */
 export interface SimOptions {
   /** A whole number; the same one gives the same run. */
   readonly seed: number

@@ -32,6 +32,7 @@ export const ingredients = [
   'suspend',
   'refusal',
 ] as const
+/** A kind of fault or activity that a simulation mixes in, unless `without` names it. */
 export type Ingredient = (typeof ingredients)[number]
 
 /** Time units per tick on an accurate clock. */

@@ -55,6 +55,7 @@ export interface SimCore {
   reportSnapshot(id: RaftId, arrived: boolean): void
 }
 
+/** The settings, storage and randomness with which the simulator starts one node's core. */
 export type SimCoreConfig = SimPlan['core'] & {
   readonly id: RaftId
   readonly storage: Storage

@@ -37,6 +37,7 @@ export interface DriverCommands {
   readonly missing: readonly string[]
 }
 
+/** Tells `testDriver` how to make your driver, and which commands it can run. */
 export interface DriverSuite {
   /** Appears in the names of the tests. */
   readonly name: string

@@ -2,6 +2,7 @@ import { isSkeinError } from '../base/errors.js'
 import type { Entry, Range, Storage, Write } from '../storage/index.js'
 import type { SuiteTest } from './driver-suite.js'
 
+/** Tells `testStorage` how to open your implementation. */
 export interface StorageSuite {
   /** Appears in the names of the tests. */
   readonly name: string

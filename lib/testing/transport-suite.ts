@@ -5,6 +5,7 @@ import { bindingBytes, type Credentials, readCertificate } from '../security/ind
 import type { SuiteTest } from './driver-suite.js'
 import { TestAuthority } from './test-authority.js'
 
+/** Tells `testTransport` how to make both ends of your implementation. */
 export interface TransportSuite {
   /** Appears in the names of the tests. */
   readonly name: string

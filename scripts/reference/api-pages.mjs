@@ -58,7 +58,7 @@ function section(item, page) {
   const { name, kind, heading, declarations, exports } = item
   const as = (each) => `\`${each.entry}\`${each.name === name ? '' : ` as \`${each.name}\``}`
   const origin = exports.length > 0 ? `Exported by ${exports.map(as).join(' and ')}.` : 'Not exported by name.'
-  if (exports.length > 0 && ['function', 'class'].includes(kind)) demandDescription(name, declarations, page)
+  if (exports.length > 0) demandDescription(name, declarations, page)
   if (kind !== 'interface' && kind !== 'class') return [`## ${heading}`, declared(name, item, declarations, page), origin]
 
   const members = declarations.flatMap((each) => [...each.members]).filter(isPublic)

@@ -12,6 +12,7 @@ import { checkArguments, checkWhole, warn } from '../options.js'
 import { SkeinAdapter } from './adapter.js'
 import { Channel } from './channel.js'
 
+/** The prefix of the adapter's topics, its time limits, and the listener for its errors. */
 export interface AdapterOptions {
   /** The beginning of the topics' names, of at most 200 bytes. Servers with the same prefix act as one. Default `socket.io/`. */
   readonly prefix?: string | undefined

@@ -7,6 +7,7 @@ import { sharedMemory } from '../process/task-files.js'
 import { defaultSocket, engineHostIn, findEngineSocket } from './socket.js'
 import { defaultPools, subnetSize } from './subnets.js'
 
+/** Which engine `dockerDriver` uses, and what it allows containers on this node. */
 export interface DockerDriverOptions {
   /** The engine's Unix socket. Default: the one in DOCKER_HOST, or else the first usual socket that exists. */
   readonly socket?: string | undefined

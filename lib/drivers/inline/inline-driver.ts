@@ -33,6 +33,7 @@ export interface InlineContext {
 /** A task as a function. It returns the exit code, or nothing for 0. A throw is exit code 1. */
 export type InlineFunction = (context: InlineContext) => Promise<number | undefined> | Promise<void>
 
+/** The functions that tasks may run inside the peer's own process, by name. */
 export interface InlineDriverOptions {
   /** The available functions. A task selects one by its `command[0]`. */
   readonly functions: Readonly<Record<string, InlineFunction>>

@@ -3,6 +3,7 @@ import { timerMaxMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { lineBytesMax } from '../line-splitter.js'
 
+/** How the driver reaches Kubernetes, and how much capacity it offers as one node. */
 export interface KubernetesDriverOptions {
   /** The cores that the node offers to tasks. Kubernetes has no such figure for a namespace, so you state it. */
   readonly cpus: number

@@ -18,6 +18,7 @@ import { ProcessTrees } from './process-trees.js'
 import { ProcessUnit, settleMs } from './process-unit.js'
 import { forsaken, type Layout, removeOwnFiles, removeSharedFiles, TaskFiles } from './task-files.js'
 
+/** Where `processDriver` keeps the files of tasks, and how much of their output. */
 export interface ProcessDriverOptions {
   /** The directory for logs and process records, used by one peer at a time. Default: logs in memory, no records. */
   readonly dir?: string | undefined

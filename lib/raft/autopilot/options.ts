@@ -1,6 +1,7 @@
 import { SkeinError } from '../../base/errors.js'
 import type { Filled } from '../../base/filled.js'
 
+/** How many voters the leader maintains, and when it counts a member as stable or dead. */
 export interface AutopilotOptions {
   /** Voters to keep, from 1 to 15. An even number survives no more failures than the odd one below it. */
   readonly voters: number

@@ -18,6 +18,7 @@ export interface AutopilotView {
   readonly members: ReadonlyMap<RaftId, MemberHealth>
 }
 
+/** One change of a member's vote or membership, with its reason. */
 export interface AutopilotStep {
   /** `remove` drops a dead voter that has been replaced. `demote` turns a surplus live voter into a learner. */
   readonly act: 'promote' | 'demote' | 'remove'
@@ -35,6 +36,7 @@ export interface Waiting {
   readonly why: string
 }
 
+/** The next change of membership, if any, and what has to wait. */
 export interface AutopilotPlan {
   /** The next change of members, if one is due. */
   readonly step: AutopilotStep | undefined

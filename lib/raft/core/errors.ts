@@ -44,14 +44,20 @@ export class RaftError extends Error {
 
 // The messages match etcd/raft, so that its test scripts and its users recognise them. The instances are shared because a Storage
 // throws them often and their stacks are never read.
+/** A storage throws this for an index that it has dropped in favour of a snapshot. */
 export const ErrCompacted = new RaftError('ERR_COMPACTED', 'requested index is unavailable due to compaction')
+/** A storage throws this for an index past the end of its log. */
 export const ErrUnavailable = new RaftError('ERR_UNAVAILABLE', 'requested entry at index is unavailable')
+/** A storage throws this when it is given a snapshot that is no newer than its own. */
 export const ErrSnapOutOfDate = new RaftError('ERR_SNAP_OUT_OF_DATE', 'requested index is older than the existing snapshot')
+/** A storage throws this while it prepares a snapshot. The leader asks again later. */
 export const ErrSnapshotTemporarilyUnavailable = new RaftError(
   'ERR_SNAPSHOT_TEMPORARILY_UNAVAILABLE',
   'snapshot is temporarily unavailable',
 )
+/** `step` refuses a message from the network whose type is only for local use. */
 export const ErrStepLocalMsg = new RaftError('ERR_STEP_LOCAL_MSG', 'raft: cannot step raft local message')
+/** `step` refuses a response from a node that is not in the configuration. */
 export const ErrStepPeerNotFound = new RaftError('ERR_STEP_PEER_NOT_FOUND', 'raft: cannot step as peer not found')
 
 /** Makes the error for a proposal that will never be in a log. */

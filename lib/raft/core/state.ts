@@ -8,6 +8,7 @@ export const APPEND_THREAD: RaftId = -1
 /** Address of the local applier when storage writes are asynchronous. */
 export const APPLY_THREAD: RaftId = -2
 
+/** Tells a command in the log from a change of membership. The names are those of etcd/raft. */
 export type EntryType = 'EntryNormal' | 'EntryConfChange' | 'EntryConfChangeV2'
 
 /** One log entry; immutable and shared. `data` is empty for the entry a new leader starts its term with. */
@@ -32,6 +33,7 @@ export interface HardState {
   readonly commit: number
 }
 
+/** The role of a core in its present term. The names are those of etcd/raft. */
 export type RaftState = 'StateFollower' | 'StatePreCandidate' | 'StateCandidate' | 'StateLeader'
 
 /** Volatile state that is safe to lose on restart. */

@@ -7,6 +7,7 @@ import { MemoryFiles, nodeFiles, type WalFiles } from '../wal/index.js'
 import type { StateMachine } from './state-machine.js'
 import type { RaftTransport } from './wire/outbox.js'
 
+/** The disk, transport, clock and state machine that a runner connects to the core. */
 export interface RaftRunnerOptions {
   /** This peer: an integer from 1 to 2^48 - 1, never used before by anyone. A peer that lost its disk comes back under a new one. */
   readonly id: RaftId

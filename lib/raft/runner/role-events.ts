@@ -3,6 +3,7 @@ import type { BasicStatus, ConfState, RaftId } from '../core/index.js'
 
 const debug = createDebug('skein:raft')
 
+/** What a member does in its present term, as the runner reports it. */
 export type RaftRole = 'leader' | 'follower' | 'candidate' | 'pre-candidate'
 
 /** A change of leadership or membership. */

@@ -24,6 +24,7 @@ export interface StateMachine {
   restore(chunks: AsyncIterable<Uint8Array>, at: EntryPosition): Promise<void>
 }
 
+/** The index and term that identify one entry of the log. */
 export interface EntryPosition {
   /** The position in the log. */
   readonly index: number

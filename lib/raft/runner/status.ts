@@ -3,6 +3,7 @@ import type { Applier } from './requests/applier.js'
 import { type RaftRole, roleOf } from './role-events.js'
 import type { SnapshotTransfer } from './snapshots/outgoing-snapshots.js'
 
+/** How many voters there are, and which of them answer. */
 export interface QuorumStatus {
   /** The number of members that vote. */
   readonly voters: number

@@ -24,6 +24,7 @@ export interface WalFile {
   close(): Promise<void>
 }
 
+/** The file operations that the write-ahead log needs. Replace them to inject faults of a disk. */
 export interface WalFiles {
   /** Creates the directory and those above it, durably; nothing happens when it is there. */
   makeDir(dir: string): Promise<void>

@@ -11,11 +11,13 @@ import type { SnapshotDigest, SnapshotId, SnapshotReader } from './snapshot-read
 import { Snapshots } from './snapshots.js'
 import { Wal, type WalMetrics, type WalOptions } from './wal.js'
 
+/** The settings of the write-ahead log, and how many snapshots stay beside it. */
 export interface RaftDiskOptions extends WalOptions {
   /** How many finished snapshots stay. Default 2. */
   readonly keepSnapshots?: number | undefined
 }
 
+/** An open disk, what its log held, and any repair that opening it made. */
 export interface RaftDiskOpened {
   /** The open log. */
   readonly disk: RaftDisk

@@ -30,6 +30,7 @@ export interface WalOpened {
   readonly repaired: Repair | undefined
 }
 
+/** Counts of what the write-ahead log has written, and of its segments. */
 export interface WalMetrics {
   readonly appends: number
   readonly batches: number

@@ -4,6 +4,7 @@ import type { Operation } from './history.js'
 import { searchKey } from './search.js'
 import { describeViolation } from './witness.js'
 
+/** Bounds the search by which `checkHistory` looks for a linearizable order. */
 export interface CheckOptions {
   /** Configurations visited per key before that key is undecided. Default 1,000,000: about a quarter of a minute. */
   readonly statesMax?: number | undefined

@@ -3,6 +3,7 @@ import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { type Summary, Tally } from '../summary.js'
 
+/** Ends the wait for a request by a deadline or a signal. */
 export interface WaitOptions {
   /** Milliseconds from now. Past it the outcome is unknown, not failed. */
   readonly deadlineMs?: number | undefined
@@ -15,6 +16,7 @@ export interface ConfirmOptions extends WaitOptions {
   readonly isUrgent?: boolean | undefined
 }
 
+/** How long a proposal is waited for, and the id that makes it safe to repeat. */
 export interface ProposeOptions extends WaitOptions {
   /** Returned in ERR_SKEIN_OUTCOME_UNKNOWN. Lets the state machine recognise a retry. Default: term and index. */
   readonly requestId?: string | undefined
