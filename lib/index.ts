@@ -6,7 +6,7 @@
  */
 
 export { type ErrorCode, type ErrorDetail, isSkeinError, type Logger, SkeinError } from './base/index.js'
-export { writeBackup } from './client/index.js'
+export { writeBackup } from './client/backup-file.js'
 export type { AccessKey, AccessKeySpec, AccessKeys, NewAccessKey } from './contract/access.js'
 export type { AuditEntry } from './contract/audit.js'
 export type { Authority, CertificateAuthority, Tokens } from './contract/authority.js'

@@ -2,13 +2,11 @@
 
 import type { Cluster } from '../contract/cluster.js'
 import type { Replication } from '../contract/machines.js'
-import { Coordinator } from '../coordination/index.js'
+import type { Coordinator } from '../coordination/index.js'
 import { callClockOf } from '../coordination/world.js'
-import { replicationOver } from '../machines/index.js'
-import { clusterOver } from './cluster.js'
 import { CallQueue } from './connection/call-queue.js'
 import { PutGatherer } from './connection/put-gatherer.js'
-import { type ApiWorld, NamespaceApis } from './namespace-apis.js'
+import { type ApiWorld, apiOver, NamespaceApis } from './namespace-apis.js'
 
 /** What a peer tells the holders of all namespaces. See `Coordinator`. */
 export interface Holders {
@@ -26,18 +24,13 @@ export class AppSide implements Holders {
   readonly #namespaces: NamespaceApis
 
   constructor(world: ApiWorld) {
-    const { logger, machines, refusesMachines } = world
     const clock = callClockOf(world)
     const caller = new CallQueue(new PutGatherer(world.caller, clock), clock)
-    this.#coordinator = new Coordinator({ ...world, caller })
     this.#namespaces = new NamespaceApis({ ...world, caller })
-    this.onLeader = this.#coordinator.onLeader
-    this.api = {
-      ...clusterOver(caller, clock, (head) => this.#coordinator.processLease(head), logger),
-      ...this.#coordinator.api,
-      ...replicationOver({ caller, clock, own: machines, refusesMachines }, logger),
-      namespace: this.#namespaces.get,
-    }
+    const { api, coordinator } = apiOver({ ...world, caller }, this.#namespaces.get)
+    this.api = api
+    this.onLeader = coordinator.onLeader
+    this.#coordinator = coordinator
   }
 
   get hasLeaderWork(): boolean {

@@ -2,14 +2,20 @@ import { isSkeinError, SkeinError } from '../base/errors.js'
 import { isDisconnect } from '../base/retry.js'
 import type { BackupOptions } from '../contract/backup.js'
 import { refuseUnknown } from '../contract/call-options.js'
+import type { Cluster } from '../contract/cluster.js'
 import type { ControlCaller } from '../contract/control.js'
 import { keyFromPassphrase } from '../security/index.js'
+import type { Calls } from './calls.js'
 import { refuseNonFlags } from './workflow.js'
 
 /** Attempts before the first byte. Managers stop one after another in a rolling upgrade, which must not fail a backup. */
 const triesMax = 5
 
-/** Implements `Cluster.backup`. The key is derived here, so the manager never sees the passphrase. */
+export function backupClient({ caller }: Calls): Pick<Cluster, 'backup'> {
+  return { backup: (o) => backup(caller, o) }
+}
+
+/** The key is derived here, so the manager never sees the passphrase. */
 export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGenerator<Uint8Array> {
   refuseUnknown('backup', o, ['passphrase', 'images', 'signal'] satisfies (keyof BackupOptions)[])
   const { passphrase, images, signal } = o

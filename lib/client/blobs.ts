@@ -1,18 +1,20 @@
 /** Implements `Cluster.blobs`. */
+
 import { stat } from 'node:fs/promises'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { type BlobSource, type Source, sendBlobs, sourceOfBytes, sourceOfFile } from '../blobs/index.js'
 import { type Blobs, digestsPerCallMax, type TransferOptions } from '../contract/blobs.js'
 import type { Call } from '../contract/call.js'
 import { invalidOption, refuseUnknown, sharedOptions, stepOf } from '../contract/call-options.js'
+import type { Cluster } from '../contract/cluster.js'
 import { blobsLevel, shortDigest } from '../model/blob.js'
 import type { Calls } from './calls.js'
 
 /** The deadline of each call. A new leader first reads what an upload has so far, which may be gigabytes. */
 export const stepMs = 300_000
 
-export function blobsOver(calls: Calls): Blobs {
-  return {
+export function blobsClient(calls: Calls): Pick<Cluster, 'blobs'> {
+  const blobs: Blobs = {
     async put(given, o = {}) {
       refuseUnknown('blobs.put', o, ['what', 'onProgress'], sharedOptions)
       const source = await sourceOf(given, o.signal)
@@ -29,6 +31,7 @@ export function blobsOver(calls: Calls): Blobs {
       return await calls.call('blobs.reserve', { blobs: digests.map((digest) => ({ digest, sizeBytes })) }, o)
     },
   }
+  return { blobs }
 }
 
 /** Resolves with the bytes that were sent. Errors begin with `what`. */

@@ -1,7 +1,9 @@
 import type { Clock } from '../base/clock.js'
 import { withoutUndefined } from '../base/filled.js'
+import type { Logger } from '../base/logger.js'
 import type { Call, WaitingCall } from '../contract/call.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
+import type { Cluster } from '../contract/cluster.js'
 import type { ControlCaller, Params, Result, Verb } from '../contract/control.js'
 import { fromAnyRelease, type LogRequest } from '../contract/logs.js'
 import { readParams } from '../contract/read-params.js'
@@ -11,6 +13,13 @@ import type { OptionWarnings } from '../model/option-warnings.js'
 import { follow } from './follow/follow.js'
 
 export type Calls = ReturnType<typeof callsOver>
+
+/** What the members of one `Cluster` are built from. */
+export interface ClientWorld extends Calls {
+  readonly logger: Logger
+  /** The finished object, for calls that are made of other calls. It cannot be read while the members are being built. */
+  readonly cluster: Cluster
+}
 
 export function callsOver(caller: ControlCaller, clock: Clock, warnings: OptionWarnings) {
   const checkWait = (name: string, o: WaitingCall | undefined): void =>

@@ -1,4 +1,4 @@
-/** The parts of `Cluster` for images, registries and volumes. */
+/** The public `images` and `registries`. */
 
 import { isSkeinError, SkeinError } from '../base/errors.js'
 import { refuseUnknown, sharedOptions, signalOf, stepOf } from '../contract/call-options.js'
@@ -13,11 +13,10 @@ import type { ServiceSpec } from '../model/service.js'
 import { invalid } from '../model/validate.js'
 import { send, stepMs as transferStepMs } from './blobs.js'
 import type { Calls } from './calls.js'
-import { transfersOver } from './transfers.js'
 
 type Caller = Calls['call']
 
-export function imagesOver(calls: Calls): Pick<Cluster, 'images' | 'registries' | 'volumes'> {
+export function imagesClient(calls: Calls): Pick<Cluster, 'images' | 'registries'> {
   const { call } = calls
   return {
     images: {
@@ -39,14 +38,6 @@ export function imagesOver(calls: Calls): Pick<Cluster, 'images' | 'registries' 
       },
       logout: async (registry, o) => void (await call('registries.logout', { registry }, o)),
       list: (o) => call('registries.list', {}, o),
-    },
-    volumes: {
-      ...transfersOver(calls),
-      list: (o) => call('volumes.list', {}, o),
-      get: (name, o) => call('volumes.get', { name }, o),
-      bind: (name, node, o) => call('volumes.bind', { name, node, empty: o?.empty ?? false }, o, { own: ['empty'] }),
-      reserve: async (specs, o) => void (await call('volumes.reserve', { specs }, o)),
-      remove: async (name, o) => void (await call('volumes.remove', { name, force: o?.force ?? false }, o, { own: ['force'] })),
     },
   }
 }

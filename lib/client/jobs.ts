@@ -14,12 +14,12 @@ import { LogPosition } from '../model/log-position.js'
 import { oneOffLabel } from '../model/one-off.js'
 import type { ServiceSpec } from '../model/service.js'
 import { invalid, plainData } from '../model/validate.js'
-import type { PlainCalls } from './workflow.js'
+import type { PlainServices } from './services.js'
 
 interface JobsWorld {
   readonly caller: ControlCaller
   readonly clock: Clock
-  readonly services: PlainCalls['services']
+  readonly services: PlainServices
 }
 
 /** Half of Linux's limit for one variable. */

@@ -1,10 +1,12 @@
 /** The public `level`. */
+
 import { headOf } from '../contract/call-options.js'
 import type { Level, LevelStatus } from '../contract/level.js'
 import { findLevel, holdLabel } from '../model/level.js'
-import { Workflow, type WorkflowWorld } from './workflow.js'
+import type { ClientWorld } from './calls.js'
+import { Workflow } from './workflow.js'
 
-export function levelOver(world: WorkflowWorld): Level {
+export function levelOver(world: ClientWorld): Level {
   const showAfter =
     (name: string, change?: (flow: Workflow) => Promise<void>): Level['show'] =>
     async (o) => {

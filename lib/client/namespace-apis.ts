@@ -1,4 +1,5 @@
-/** The objects that `cluster.namespace()` gives. Each namespace has leases of its own, which end when the peer or client stops. */
+/** The public objects, one for each namespace. Each namespace has leases of its own, which end when the peer or client stops. */
+
 import type { Logger } from '../base/logger.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { ControlCaller } from '../contract/control.js'
@@ -6,8 +7,11 @@ import type { KV } from '../contract/kv.js'
 import type { Replication } from '../contract/machines.js'
 import { Coordinator } from '../coordination/index.js'
 import { callClockOf, type HolderWorld } from '../coordination/world.js'
-import { type OwnMachines, replicationOver } from '../machines/index.js'
-import { clusterOver } from './cluster.js'
+import { coreNeeds, featureMembers } from '../features/client-list.js'
+import type { OwnMachines } from '../machines/index.js'
+import { OptionWarnings } from '../model/option-warnings.js'
+import { callsOver } from './calls.js'
+import { coreMembers } from './index.js'
 import { callerIn } from './namespaces.js'
 
 export interface ApiWorld extends HolderWorld {
@@ -20,6 +24,25 @@ export interface ApiWorld extends HolderWorld {
 interface Made {
   readonly api: Cluster & Replication
   readonly coordinator: Coordinator
+}
+
+/** Builds the public object of one namespace. A member that neither the core nor a feature supplies fails to compile here. */
+export function apiOver(world: ApiWorld, inNamespace: Cluster['namespace']): Made {
+  const { caller, logger, machines, refusesMachines, namespace } = world
+  const coordinator = new Coordinator(world)
+  const client = {
+    ...callsOver(caller, callClockOf(world), new OptionWarnings(logger)),
+    logger,
+    coordinator,
+    own: machines,
+    refusesMachines,
+    namespace,
+    get cluster(): Cluster {
+      return api
+    },
+  }
+  const api: Made['api'] = { ...coreMembers(client, coreNeeds), ...featureMembers(client), namespace: inNamespace }
+  return { api, coordinator }
 }
 
 const names = new WeakMap<Cluster, string>()
@@ -70,28 +93,19 @@ export class NamespaceApis {
 
   #make(name: string): Cluster & Replication {
     const world = worldIn(name, this.#world)
-    const { caller, logger, machines, refusesMachines } = world
-    const clock = callClockOf(world)
-    const coordinator = new Coordinator(world)
+    const { api: cluster, coordinator } = apiOver(world, this.get)
     if (this.#isStopped) void coordinator.stop()
-    const cluster = clusterOver(caller, clock, (head) => coordinator.processLease(head), logger)
     const onLost: KV['onLost'] = (listener) => {
       const registration = cluster.kv.onLost(listener)
       this.#listening.add(registration)
       this.#keptBy.set(registration, made)
       return { [Symbol.dispose]: () => void (this.#listening.delete(registration) && registration[Symbol.dispose]()) }
     }
-    const api = {
-      ...cluster,
-      kv: { ...cluster.kv, onLost },
-      ...coordinator.api,
-      ...replicationOver({ caller, clock, own: machines, refusesMachines, namespace: name }, logger),
-      namespace: this.get,
-    }
+    const api = { ...cluster, kv: { ...cluster.kv, onLost } }
     const made: Made = { api, coordinator }
     names.set(api, name)
     this.#made.set(name, new WeakRef(made))
-    this.#keptBy.set(caller, made)
+    this.#keptBy.set(world.caller, made)
     this.#collected.register(made, name)
     return api
   }

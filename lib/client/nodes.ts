@@ -1,12 +1,14 @@
 /** The public `nodes`. */
 
 import { signalOf } from '../contract/call-options.js'
-import type { Node, Nodes } from '../contract/nodes.js'
+import type { DrainCall, Node, Nodes } from '../contract/nodes.js'
 import type { Calls } from './calls.js'
 import { requestDrain } from './drain.js'
-import { evacuate } from './transfers.js'
 
-export function nodesOver(calls: Calls): Nodes {
+/** Moves all bound data off a node, and waits for that. */
+export type Evacuate = (calls: Calls, node: string, o: Pick<DrainCall, 'signal' | 'onProgress'>) => Promise<void>
+
+export function nodesOver(calls: Calls, evacuate: Evacuate): Nodes {
   const { caller, warnings, checkWait, call, done } = calls
   return {
     get: (ref, o) => call('nodes.get', { ref }, o),

@@ -1,18 +1,20 @@
-/** The public `problems` and `webhook`. */
+/** The public `problems`, `webhook` and `doctor`. */
 
 import { isOneOf, messageOf } from '../base/errors.js'
 import { withoutUndefined } from '../base/filled.js'
 import { invalidOption } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { Problem } from '../contract/problems.js'
-import type { Calls } from './calls.js'
+import type { ClientWorld } from './calls.js'
 
 const silences = ['ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_TIMEOUT'] as const
 
-export function problemsOver({ call, clock, caller }: Calls): Pick<Cluster, 'problems' | 'webhook'> {
+export function problemsClient(world: ClientWorld): Pick<Cluster, 'problems' | 'webhook' | 'doctor'> {
+  const { call, clock, caller } = world
   let silentSince: Date | undefined
   let asOf: Date | undefined
   return {
+    doctor: async (o) => await (await import('./doctor/doctor.js')).diagnose(world, o),
     webhook: {
       async set(spec, o) {
         if (typeof spec !== 'object' || spec === null)

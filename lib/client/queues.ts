@@ -1,6 +1,8 @@
 /** The public `queues` object. */
+
 import type { Call } from '../contract/call.js'
 import { invalidOption, refuseUnknown } from '../contract/call-options.js'
+import type { Cluster } from '../contract/cluster.js'
 import type { Params } from '../contract/control.js'
 import type { QueueStatus, Queues } from '../contract/queues.js'
 import { settingNames } from '../model/queue.js'
@@ -10,11 +12,11 @@ import type { Calls } from './calls.js'
 /** A million jobs take a thousand commands. */
 const wholeQueueMs = 300_000
 
-export function queuesOver({ call }: Calls): Queues {
+export function queuesClient({ call }: Calls): Pick<Cluster, 'queues'> {
   const configure = async (name: string, params: Params<'queues.configure'>, o: Call | undefined): Promise<void> => {
     await call('queues.configure', params, o, { name })
   }
-  return {
+  const queues: Queues = {
     async list(o) {
       const list = await call('queues.list', {}, o)
       return { ...list, items: list.items.map(withAllCounts) }
@@ -62,6 +64,7 @@ export function queuesOver({ call }: Calls): Queues {
       await configure('queues.configure', { queue, settings }, o)
     },
   }
+  return { queues }
 }
 
 /** A manager of 0.5.0 knows no cancelled jobs. */

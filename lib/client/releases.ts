@@ -4,8 +4,6 @@ import type { Call } from '../contract/call.js'
 import type { Params } from '../contract/control.js'
 import type { Calls } from './calls.js'
 
-export type ReleaseCalls = ReturnType<typeof releasesOver>
-
 export function releasesOver({ call }: Calls) {
   return {
     history: (stack: string, o?: Call) => call('stacks.history', { stack }, o),

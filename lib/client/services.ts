@@ -5,16 +5,25 @@ import { retry } from '../base/retry.js'
 import type { WaitingCall } from '../contract/call.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from '../contract/call-options.js'
 import type { Service } from '../contract/service-state.js'
+import type { SendOptions, Services } from '../contract/services.js'
 import { unsentPathOf } from '../model/files.js'
 import { holdMsMax } from '../model/http-route.js'
 import type { ServiceSpec } from '../model/service.js'
 import type { ServicePlan } from '../model/service-plan.js'
-import { blobsOver } from './blobs.js'
 import { type Calls, filterOf, followOptions, waiting } from './calls.js'
 import { converge } from './follow/converge.js'
 import { type ChangeKind, goalAfter, kindOfWrite } from './follow/goals.js'
 import { rebalance } from './rebalance.js'
-import type { PlainCalls } from './workflow.js'
+
+/** `workflowsOver` adds the rest. */
+export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses'>
+
+/** Replaces the paths of the caller's host in a spec by digests, and back. */
+export interface SpecFiles {
+  readFilesOf(spec: ServiceSpec, signal: AbortSignal | undefined): Promise<{ readonly spec: ServiceSpec }>
+  sendFilesOf(calls: Calls, spec: ServiceSpec, o?: SendOptions): Promise<ServiceSpec>
+  withPathsOf(given: ServiceSpec | undefined, planned: ServiceSpec): ServiceSpec
+}
 
 /** Attempts that `services.update` makes when the spec is changed concurrently. */
 const updateTriesMax = 10
@@ -22,7 +31,7 @@ const updateTriesMax = 10
 /** A spec that is no object is refused by the call that takes it. */
 const hasUnsent = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {}) !== undefined
 
-export function servicesOver(calls: Calls): PlainCalls['services'] {
+export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>): PlainServices {
   const { caller, clock, warnings, checkWait, call, done, logs } = calls
   /** A spec without files is written at once, so that calls keep their order. */
   const writing = (spec: ServiceSpec, o: WaitingCall | undefined, write: (spec: ServiceSpec) => Promise<Service>) => {
@@ -36,7 +45,7 @@ export function servicesOver(calls: Calls): PlainCalls['services'] {
     plan: (specs: readonly ServiceSpec[]) => Promise<{ readonly items: readonly ServicePlan[] }>,
   ) => {
     if (!(Array.isArray(given) && given.some(hasUnsent))) return (await plan(given)).items
-    const { readFilesOf, withPathsOf } = await import('./files/spec-files.js')
+    const { readFilesOf, withPathsOf } = await loadFiles()
     const { items } = await plan(await Promise.all(given.map(async (spec) => (await readFilesOf(spec, o?.signal)).spec)))
     return items.map((item) => ({
       ...item,
@@ -51,12 +60,12 @@ export function servicesOver(calls: Calls): PlainCalls['services'] {
     const service = await done(o, act, (answer) => goalAfter(kind ?? kindOfWrite(answer), answer))
     return o?.wait === true ? await services.get(service.id, signalOf(o)) : service
   }
-  const services: PlainCalls['services'] = {
+  const services: PlainServices = {
     create: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.create', { spec: sent }, o, waiting))),
     ensure: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.ensure', { spec: sent }, o, waiting))),
     async sendFiles(spec, o) {
       refuseUnknown('services.sendFiles', o, ['onProgress'], sharedOptions)
-      return hasUnsent(spec) ? await (await import('./files/spec-files.js')).sendFilesOf(blobsOver(calls), spec, o) : spec
+      return hasUnsent(spec) ? await (await loadFiles()).sendFilesOf(calls, spec, o) : spec
     },
     get: (ref, o) => call('services.get', { ref }, o),
     list: async (filter = {}, o) => await call('services.list', { filter: filterOf('services.list', filter) }, o),

@@ -1,43 +1,23 @@
-/** What the steps of one long call share: the plain calls, one signal, one deadline, and the listener for progress. */
+/** What the steps of one long call share: the cluster, one signal, one deadline, and the listener for progress. */
 
 import { abortable } from '../base/abort.js'
 import { type Clock, timerMaxMs } from '../base/clock.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
 import { settlesWithin } from '../base/pause.js'
-import type { BlobReport } from '../contract/blobs.js'
 import { type Call, deadlineMsMax } from '../contract/call.js'
 import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
-import type { Coordination } from '../contract/leases.js'
-import type { Services } from '../contract/services.js'
-import type { VolumeTransfers } from '../contract/transfers.js'
 import type { LongCall, Remark, WaitEvent } from '../contract/waiting.js'
-import type { DialReport } from '../model/dials.js'
-import type { ReleaseCalls } from './releases.js'
-
-/** The calls of `Cluster` that workflows are made of. A workflow has no other way to the managers. */
-export interface PlainCalls
-  extends Omit<Cluster, keyof Coordination | 'services' | 'stacks' | 'waitFor' | 'doctor' | 'level' | 'namespace'> {
-  readonly services: Omit<Services, 'wait' | 'run' | 'addresses'>
-  readonly releases: ReleaseCalls
-  checkDials(o: Call): Promise<DialReport>
-  checkBlobs(o: Call): Promise<BlobReport>
-  /** The same reads over every namespace that the caller reaches. */
-  readonly everywhere: Pick<PlainCalls, 'services' | 'tasks'> & Pick<VolumeTransfers, 'transfers'> & Pick<Cluster, 'problems'>
-}
-
-export interface WorkflowWorld {
-  readonly cluster: PlainCalls
-  readonly clock: Clock
-  readonly logger: Pick<Logger, 'warn'>
-}
+import type { Calls, ClientWorld } from './calls.js'
 
 export class Workflow<in Event = never> {
-  readonly cluster: PlainCalls
+  readonly cluster: Cluster
+  /** For verbs that have no public method. */
+  readonly calls: Calls
   readonly clock: Clock
   readonly name: string
-  readonly #logger: WorkflowWorld['logger']
+  readonly #logger: Logger
   readonly #options: LongCall<Event | WaitEvent>
   readonly #startMs: number
   readonly #imageWarnings = new Set<string>()
@@ -47,7 +27,7 @@ export class Workflow<in Event = never> {
    * @param own The call's options besides those of `LongCall`.
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
    */
-  constructor(world: WorkflowWorld, name: string, o: LongCall<Event | WaitEvent> | undefined, own: readonly string[] = []) {
+  constructor(world: ClientWorld, name: string, o: LongCall<Event | WaitEvent> | undefined, own: readonly string[] = []) {
     refuseUnknown(name, o, [...own, 'onProgress', ...sharedOptions])
     const { deadlineMs, onProgress } = o ?? {}
     if (deadlineMs !== undefined && !(Number.isFinite(deadlineMs) && deadlineMs > 0))
@@ -55,6 +35,7 @@ export class Workflow<in Event = never> {
     if (onProgress !== undefined && typeof onProgress !== 'function')
       throw invalidOption('onProgress', `${name}: onProgress: expected a function`, undefined)
     this.cluster = world.cluster
+    this.calls = world
     this.clock = world.clock
     this.name = name
     this.#logger = world.logger

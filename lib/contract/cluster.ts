@@ -1,40 +1,46 @@
 /**
- * The public types of `createPeer` and `connect`. Names are camelCase and include units, and dates are `Date` objects.
+ * The whole control API, collected from one file for each noun: the members of `Cluster`, and the verbs.
+ * Names are camelCase and include units, and dates are `Date` objects.
  * Every write accepts a `requestId`. Repeating the id returns the first outcome. The exception is `services.update`, which may
  * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
  */
 
 import type { NodeRole } from '../model/node.js'
-import type { AccessKeys } from './access.js'
-import type { AuditEntry } from './audit.js'
-import type { Authority, Tokens } from './authority.js'
-import type { BackupOptions } from './backup.js'
-import type { Blobs } from './blobs.js'
+import { type AccessKeys, accessVerbs } from './access.js'
+import { type AuditEntry, auditVerbs } from './audit.js'
+import { type Authority, authorityVerbs, type Tokens } from './authority.js'
+import { type BackupOptions, backupVerbs } from './backup.js'
+import { type Blobs, blobVerbs } from './blobs.js'
 import type { Call } from './call.js'
 import type { Diagnosis, DoctorOptions } from './doctor.js'
-import type { ClusterEvent, EventOptions } from './events.js'
-import type { Images, Registries } from './images.js'
+import { type ClusterEvent, type EventOptions, eventVerbs } from './events.js'
+import { type Images, imageVerbs, type Registries } from './images.js'
 import type { Jobs } from './jobs.js'
-import type { KV } from './kv.js'
-import type { Coordination } from './leases.js'
+import { type KV, kvVerbs } from './kv.js'
+import { type Coordination, leaseVerbs } from './leases.js'
 import type { Level } from './level.js'
-import type { Replication } from './machines.js'
-import type { Namespaces } from './namespaces.js'
-import type { Networks } from './networks.js'
-import type { Nodes } from './nodes.js'
-import type { Configs, Secrets } from './payloads.js'
-import type { ProblemList, Webhooks } from './problems.js'
-import type { Queues } from './queues.js'
-import type { Certificates, UrlWhy } from './routes.js'
-import type { Services } from './services.js'
+import { logVerbs } from './logs.js'
+import { machineVerbs, type Replication } from './machines.js'
+import { type Namespaces, namespaceVerbs } from './namespaces.js'
+import { type Networks, networkVerbs } from './networks.js'
+import { type Nodes, nodeVerbs } from './nodes.js'
+import { type Configs, payloadVerbs, type Secrets } from './payloads.js'
+import { type ProblemList, problemVerbs, type Webhooks } from './problems.js'
+import { type Queues, queueVerbs } from './queues.js'
+import { releaseVerbs } from './releases.js'
+import { rolloutVerbs } from './rollouts.js'
+import { type Certificates, certificateVerbs, routeVerbs, type UrlWhy } from './routes.js'
+import { type Services, serviceVerbs } from './services.js'
 import type { Stacks } from './stacks.js'
-import type { Status } from './status.js'
-import type { Tasks } from './tasks.js'
-import type { Topics } from './topics.js'
-import type { Usage } from './usage.js'
-import type { Volumes } from './volumes.js'
+import { type Status, statusVerbs } from './status.js'
+import { storedImageVerbs } from './stored-images.js'
+import { type Tasks, taskVerbs } from './tasks.js'
+import { type Topics, topicVerbs } from './topics.js'
+import { transferVerbs } from './transfers.js'
+import { type Usage, usageVerbs } from './usage.js'
+import { type Volumes, volumeVerbs } from './volumes.js'
 import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from './waiting.js'
-import type { Change, Followed, FollowOptions, Goal, WatchOptions } from './watch.js'
+import { type Change, type Followed, type FollowOptions, type Goal, type WatchOptions, watchVerbs } from './watch.js'
 
 /** The cluster, from any peer or client; followers forward to the leader. */
 export interface Cluster extends Topics, Coordination {
@@ -167,4 +173,38 @@ export interface Cluster extends Topics, Coordination {
 export interface Client extends Cluster, Replication, AsyncDisposable {
   /** Closes the link, so that the process can exit. Idempotent. */
   stop(): Promise<void>
+}
+
+/** The verbs behind `Cluster`, and those that only peers call. @internal */
+export const verbs = {
+  ...accessVerbs,
+  ...auditVerbs,
+  ...authorityVerbs,
+  ...backupVerbs,
+  ...blobVerbs,
+  ...eventVerbs,
+  ...imageVerbs,
+  ...kvVerbs,
+  ...leaseVerbs,
+  ...logVerbs,
+  ...machineVerbs,
+  ...namespaceVerbs,
+  ...networkVerbs,
+  ...nodeVerbs,
+  ...payloadVerbs,
+  ...problemVerbs,
+  ...queueVerbs,
+  ...releaseVerbs,
+  ...rolloutVerbs,
+  ...routeVerbs,
+  ...certificateVerbs,
+  ...serviceVerbs,
+  ...statusVerbs,
+  ...storedImageVerbs,
+  ...taskVerbs,
+  ...topicVerbs,
+  ...transferVerbs,
+  ...usageVerbs,
+  ...volumeVerbs,
+  ...watchVerbs,
 }

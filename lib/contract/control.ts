@@ -1,70 +1,9 @@
-/** All verbs of the control API, collected from one file for each noun, and the interface that delivers them to a manager. */
+/** The types and traits that follow from a verb's declaration, and the interface that delivers verbs to a manager. */
 
 import { SkeinError } from '../base/errors.js'
-import { accessVerbs } from './access.js'
-import { auditVerbs } from './audit.js'
-import { authorityVerbs } from './authority.js'
-import { backupVerbs } from './backup.js'
-import { blobVerbs } from './blobs.js'
 import type { CallHead, StreamHead } from './call.js'
+import { verbs } from './cluster.js'
 import type { Traits } from './define.js'
-import { eventVerbs } from './events.js'
-import { imageVerbs } from './images.js'
-import { kvVerbs } from './kv.js'
-import { leaseVerbs } from './leases.js'
-import { logVerbs } from './logs.js'
-import { machineVerbs } from './machines.js'
-import { namespaceVerbs } from './namespaces.js'
-import { networkVerbs } from './networks.js'
-import { nodeVerbs } from './nodes.js'
-import { payloadVerbs } from './payloads.js'
-import { problemVerbs } from './problems.js'
-import { queueVerbs } from './queues.js'
-import { releaseVerbs } from './releases.js'
-import { rolloutVerbs } from './rollouts.js'
-import { certificateVerbs, routeVerbs } from './routes.js'
-import { serviceVerbs } from './services.js'
-import { statusVerbs } from './status.js'
-import { storedImageVerbs } from './stored-images.js'
-import { taskVerbs } from './tasks.js'
-import { topicVerbs } from './topics.js'
-import { transferVerbs } from './transfers.js'
-import { usageVerbs } from './usage.js'
-import { volumeVerbs } from './volumes.js'
-import { watchVerbs } from './watch.js'
-
-export const verbs = {
-  ...accessVerbs,
-  ...auditVerbs,
-  ...authorityVerbs,
-  ...backupVerbs,
-  ...blobVerbs,
-  ...eventVerbs,
-  ...imageVerbs,
-  ...kvVerbs,
-  ...leaseVerbs,
-  ...logVerbs,
-  ...machineVerbs,
-  ...namespaceVerbs,
-  ...networkVerbs,
-  ...nodeVerbs,
-  ...payloadVerbs,
-  ...problemVerbs,
-  ...queueVerbs,
-  ...releaseVerbs,
-  ...rolloutVerbs,
-  ...routeVerbs,
-  ...certificateVerbs,
-  ...serviceVerbs,
-  ...statusVerbs,
-  ...storedImageVerbs,
-  ...taskVerbs,
-  ...topicVerbs,
-  ...transferVerbs,
-  ...usageVerbs,
-  ...volumeVerbs,
-  ...watchVerbs,
-}
 
 type Verbs = typeof verbs
 

@@ -22,7 +22,7 @@ export interface HandleWorld {
   /** True for a peer that runs in a thread. */
   readonly refusesMachines?: boolean | undefined
   /** The namespace that `caller` acts in, which selects this peer's copy. Default: `default`. */
-  readonly namespace?: string
+  readonly namespace?: string | undefined
 }
 
 const consistencies: readonly unknown[] = ['linearizable', 'lease', 'stale']

@@ -13,8 +13,8 @@ import { type HandleWorld, handleOf, keyOf, refuseIfStopped } from './handle.js'
 export const noThreadWords =
   "a state machine shares the app's memory, so it cannot run with thread: true; leave thread out on this peer"
 
-export function replicationOver(world: HandleWorld, logger: Logger): Replication {
-  const { caller, own } = world
+export function machinesClient(world: HandleWorld & { readonly logger: Logger }): Replication {
+  const { caller, own, logger } = world
   const warnOfVersion = own?.warnOfVersion ?? versionWarner(logger)
   return {
     async replicate<C, R, Q, A>(name: string, machine: unknown, o?: Call) {

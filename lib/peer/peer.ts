@@ -4,10 +4,12 @@ import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
 import { requireRealTimers } from '../base/timers.js'
 import { AppSide, type Holders } from '../client/app-side.js'
-import { clusterOver } from '../client/cluster.js'
+import { callsOver } from '../client/calls.js'
 import { LinkCaller } from '../client/connection/link-caller.js'
 import { ManagerChoice, managersOf } from '../client/connection/manager-choice.js'
 import type { ApiWorld } from '../client/namespace-apis.js'
+import { nodesOver } from '../client/nodes.js'
+import { evacuate } from '../client/transfers.js'
 import type { Cluster } from '../contract/cluster.js'
 import type { ControlCaller } from '../contract/control.js'
 import type { Endpoints } from '../contract/networks.js'
@@ -15,6 +17,7 @@ import type { ManagerAddress } from '../contract/peers/session.js'
 import type { Status } from '../contract/status.js'
 import { Gate } from '../manager/control/gate.js'
 import type { NodeRole } from '../model/node.js'
+import { OptionWarnings } from '../model/option-warnings.js'
 import { AppEvents, warnIfUnknown } from './app-events.js'
 import { ClusterMembers } from './cluster-members.js'
 import { OwnDirectory } from './directory/data-directory.js'
@@ -159,11 +162,10 @@ class RunningPeer extends ClusterMembers implements Peer {
       isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), this.#state.triage),
     }
     this.#app = new AppSide(world)
+    ClusterMembers.forward(this.#app)
     this.#holders = remote?.attach(world, this.#state) ?? this.#app
-    this.#nodesAsSelf = clusterOver(
-      inNameOf(() => this.id, this.#caller),
-      this.#state.clock,
-    ).nodes
+    const asSelf = inNameOf(() => this.id, this.#caller)
+    this.#nodesAsSelf = nodesOver(callsOver(asSelf, clock, new OptionWarnings(options.logger)), evacuate)
     const isStopping = (): boolean => this.#stopped !== undefined
     this.#web = new WebServers({
       peer: this,

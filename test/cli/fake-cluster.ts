@@ -1,14 +1,13 @@
 import type { Clock } from '../../lib/base/clock.js'
 import { SkeinError } from '../../lib/base/errors.js'
 import { silentLogger } from '../../lib/base/logger.js'
-import { systemClock } from '../../lib/base/system.js'
 import { callsOver } from '../../lib/client/calls.js'
-import { imagesOver } from '../../lib/client/images.js'
-import { queuesOver } from '../../lib/client/queues.js'
-import type { PlainCalls } from '../../lib/client/workflow.js'
-import { withWorkflows } from '../../lib/client/workflows.js'
+import { diagnose } from '../../lib/client/doctor/doctor.js'
+import type { PlainServices } from '../../lib/client/services.js'
+import { workflowsOver } from '../../lib/client/workflows.js'
 import type { CertificateAuthority } from '../../lib/contract/authority.js'
 import type { Cluster } from '../../lib/contract/cluster.js'
+import type { ControlCaller } from '../../lib/contract/control.js'
 import type { LogLine } from '../../lib/contract/logs.js'
 import type { Endpoint, Network } from '../../lib/contract/networks.js'
 import type { Node } from '../../lib/contract/nodes.js'
@@ -19,9 +18,11 @@ import type { Service } from '../../lib/contract/service-state.js'
 import type { Status } from '../../lib/contract/status.js'
 import type { Task, Why } from '../../lib/contract/tasks.js'
 import type { Progress } from '../../lib/contract/watch.js'
+import { stacksClient } from '../../lib/features/stacks/client.js'
 import type { DialReport } from '../../lib/model/dials.js'
 import { OptionWarnings } from '../../lib/model/option-warnings.js'
 import type { ServiceSpec } from '../../lib/model/service.js'
+import { clusterOver } from '../support/cluster-over.js'
 
 /** What a fake cluster holds and what was asked of it. Every answer is made from `state`; tests change it freely. */
 export interface FakeState {
@@ -173,8 +174,20 @@ async function tooOld(): Promise<never> {
 
 /** An in-memory Cluster that is realistic enough to test the command line without peers. */
 export function fakeCluster(state: FakeState, clock: Clock): Cluster {
-  return {
-    ...withWorkflows(plainCalls(state), clock),
+  const [caller, faked] = [fakeCaller(state), fakeMembers(state)]
+  const world = {
+    ...callsOver(caller, clock, new OptionWarnings(silentLogger)),
+    logger: silentLogger,
+    get cluster(): Cluster {
+      return cluster
+    },
+  }
+  const cluster: Cluster = {
+    ...clusterOver(caller, clock),
+    ...faked,
+    ...workflowsOver(world, faked.services),
+    ...stacksClient(world),
+    doctor: (o) => diagnose(world, o, { ...cluster, transfers: tooOld, problems: tooOld }),
     namespace(name) {
       state.namespacesAsked.push(name)
       return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>
@@ -184,9 +197,26 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
     singleton: needsPeers,
     cron: needsPeers,
   }
+  return cluster
 }
 
-function plainCalls(state: FakeState): PlainCalls {
+/** Answers the members that are not faked. */
+function fakeCaller(state: FakeState): ControlCaller {
+  return {
+    async call(verb, params) {
+      // The fake has no registry, so every tag stays as it is.
+      if (verb === 'images.pin' && 'spec' in params) return params.spec as never
+      if (verb === 'volumes.reserve') return null as never
+      if (verb === 'nodes.dials') return (state.dials ?? tooOld()) as never
+      if (/^(releases\.|stacks\.history|blobs\.check)/.test(verb)) return await tooOld()
+      if (verb.startsWith('queues.')) return await unmeasured()
+      throw new Error(`the fake cluster has no ${verb}`)
+    },
+    stream: needsPeers,
+  }
+}
+
+function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { readonly services: PlainServices } {
   const heard = (verb: string, ...args: readonly unknown[]): void => {
     state.calls.push({ verb, args })
     const failure = state.failures.get(verb)
@@ -207,12 +237,7 @@ function plainCalls(state: FakeState): PlainCalls {
   }
   return {
     blobs: { put: needsPeers, missing: needsPeers },
-    checkBlobs: tooOld,
-    checkDials: async () => state.dials ?? tooOld(),
     why: needsPeers,
-    get everywhere() {
-      return { services: this.services, tasks: this.tasks, transfers: tooOld, problems: tooOld }
-    },
     access: { create: needsPeers, list: needsPeers, self: needsPeers, revoke: needsPeers },
     audit: needsPeers,
     namespaces: {
@@ -224,22 +249,6 @@ function plainCalls(state: FakeState): PlainCalls {
       update: needsPeers,
       remove: needsPeers,
     },
-    releases: { history: tooOld, target: tooOld, enter: tooOld, leave: tooOld, begin: tooOld, report: tooOld, forget: tooOld },
-    // The fake has no registry, so every tag stays as it is.
-    ...imagesOver(
-      callsOver(
-        {
-          call: async (verb, params) => {
-            if (verb === 'images.pin' && 'spec' in params) return params.spec as never
-            if (verb === 'volumes.reserve') return null as never
-            throw new Error(`the fake cluster has no ${verb}`)
-          },
-          stream: () => lines() as never,
-        },
-        systemClock,
-        new OptionWarnings(silentLogger),
-      ),
-    ),
     async *backup({ passphrase }) {
       heard('backup', passphrase)
       yield* state.backup
@@ -309,9 +318,6 @@ function plainCalls(state: FakeState): PlainCalls {
       },
     },
     usage: { get: unmeasured, tasks: unmeasured, history: unmeasured },
-    queues: queuesOver(
-      callsOver({ call: unmeasured, stream: () => unmeasured() as never }, systemClock, new OptionWarnings(silentLogger)),
-    ),
     jobs: {
       run() {
         throw new Error('test/system/jobs.test.ts runs jobs on a real cluster')

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { clusterOver } from '../../lib/client/cluster.js'
 import type { CallHead } from '../../lib/contract/call.js'
 import type { ControlCaller } from '../../lib/contract/control.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
+import { clusterOver } from '../support/cluster-over.js'
 
 t.test('an invalid deadline or request id is refused by name before the call is sent', async (t) => {
   const heads: CallHead[] = []

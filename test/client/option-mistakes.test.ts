@@ -1,8 +1,8 @@
 import t from 'tap'
-import { clusterOver } from '../../lib/client/cluster.js'
 import type { ControlCaller } from '../../lib/contract/control.js'
 import { transactionBytesMax } from '../../lib/model/kv.js'
 import { ManualClock } from '../../lib/testing/manual-clock.js'
+import { clusterOver } from '../support/cluster-over.js'
 
 const code = 'ERR_SKEIN_INVALID_OPTION'
 const spec = { name: 'web', task: { command: ['run'] } }
@@ -16,7 +16,7 @@ function open() {
     },
     stream: (verb: string) => void sent.push(verb),
   } as unknown as ControlCaller
-  const cluster = clusterOver(caller, new ManualClock(), undefined, { warn: (_, words) => void warnings.push(words) })
+  const cluster = clusterOver(caller, new ManualClock(), { warn: (_, words) => void warnings.push(words) })
   return { ...cluster, sent, warnings }
 }
 

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { topicsOver } from '../../lib/client/topics/topics.js'
+import { topicsClient } from '../../lib/client/topics/topics.js'
 import type { ControlCaller } from '../../lib/contract/control.js'
 import { topicHandlers } from '../../lib/manager/control/topics.js'
 import { backlogMax } from '../../lib/model/topic.js'
@@ -22,7 +22,7 @@ function open() {
     }
     return await verbs[verb](params, inDefault(head))
   }
-  const { broadcast, subscribe } = topicsOver({ call } as unknown as ControlCaller, clock)
+  const { broadcast, subscribe } = topicsClient({ caller: { call } as unknown as ControlCaller, clock })
   const listen = (topic: string) => {
     const seen: unknown[] = []
     const subscription = subscribe(topic, { onGap: () => seen.push('gap') })

@@ -10,7 +10,7 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { pause } from '../../lib/base/pause.js'
 import { type Random, seededRandom } from '../../lib/base/random.js'
 import { callsOver } from '../../lib/client/calls.js'
-import { queuesOver } from '../../lib/client/queues.js'
+import { queuesClient } from '../../lib/client/queues.js'
 import type { CallHead } from '../../lib/contract/call.js'
 import type { ControlCaller, StreamVerb } from '../../lib/contract/control.js'
 import { readParams } from '../../lib/contract/read-params.js'
@@ -171,7 +171,7 @@ export class SimProcess {
       mayLead: () => true,
       isRefused: async () => this.network === 'rejected',
     })
-    const queues = queuesOver(callsOver(caller, this.clock, new OptionWarnings(silentLogger)))
+    const { queues } = queuesClient(callsOver(caller, this.clock, new OptionWarnings(silentLogger)))
     this.app = { id, queues, ...this.coordinator.api, onLeader: this.coordinator.onLeader }
   }
 

@@ -5,7 +5,6 @@ import { deferred } from '../../lib/base/deferred.js'
 import { messageOf } from '../../lib/base/errors.js'
 import { pause } from '../../lib/base/pause.js'
 import { seededRandom } from '../../lib/base/random.js'
-import { clusterOver } from '../../lib/client/cluster.js'
 import { callerIn } from '../../lib/client/namespaces.js'
 import type { ControlCaller, Verb } from '../../lib/contract/control.js'
 import type { Assigned } from '../../lib/drivers/driver.js'
@@ -16,6 +15,7 @@ import { type Behaviour, type Program, tagOf } from '../drill/simulated/programs
 import { withCollectableSignals } from '../drill/simulated/signals.js'
 import { Site, type SiteProxy, type Witness } from '../drill/simulated/site.js'
 import { Terminal } from '../drill/simulated/terminal.js'
+import { clusterOver } from '../support/cluster-over.js'
 
 export const forever = new Promise<never>(() => undefined)
 

@@ -1,12 +1,12 @@
 /** Names the stored images and files that lack copies, and the scheduled copies that failed. These are warnings, because the restart of a peer may be the cure. */
 
 import { isOneOf, isSkeinError, messageOf } from '../../base/errors.js'
+import type { BlobReport } from '../../contract/blobs.js'
 import type { Call } from '../../contract/call.js'
 import type { Cluster } from '../../contract/cluster.js'
 import type { Finding } from '../../contract/doctor.js'
 import type { VolumeTransfers } from '../../contract/transfers.js'
 import { qualifiedName } from '../../model/namespace.js'
-import type { PlainCalls } from '../workflow.js'
 
 const kinds = [
   ['lost', 'no node that is up holds', 'bring back the nodes that are down, or deploy or push again'],
@@ -40,7 +40,7 @@ export function findOverdueCopies(cluster: Pick<Cluster, 'problems'>, call: Call
   })
 }
 
-export function findCopies(cluster: Pick<PlainCalls, 'checkBlobs'>, call: Call): Promise<readonly Finding[]> {
+export function findCopies(cluster: { checkBlobs(o: Call): Promise<BlobReport> }, call: Call): Promise<readonly Finding[]> {
   return checked(async () => {
     const report = await cluster.checkBlobs(call)
     return kinds.flatMap(([kind, words, remedy]) => {

@@ -2,45 +2,67 @@
 
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { headOf, invalidOption } from '../../contract/call-options.js'
+import type { Cluster } from '../../contract/cluster.js'
 import type { Diagnosis, DoctorOptions, Finding } from '../../contract/doctor.js'
 import type { HostReport, Node } from '../../contract/nodes.js'
 import { engineDriverOf } from '../../model/driver-status.js'
 import { uncheckedHost } from '../../model/host-problem.js'
-import { Workflow, type WorkflowWorld } from '../workflow.js'
+import { allNamespaces } from '../../model/namespace.js'
+import { type ClientWorld, callsOver, filterOf } from '../calls.js'
+import { callerIn } from '../namespaces.js'
+import { tasksOver } from '../tasks.js'
+import { Workflow } from '../workflow.js'
 import { findCopies, findFailedCopies, findOverdueCopies } from './copies.js'
 import type { Facts } from './findings.js'
 import { findHosts } from './hosts.js'
 import { findSafety } from './safety.js'
-import { findServices } from './services.js'
+import { findServices, type ServiceReads } from './services.js'
 
-export async function diagnose(world: WorkflowWorld, o: DoctorOptions | undefined): Promise<Diagnosis> {
+/** Reads over every namespace that the caller reaches. */
+type Everywhere = ServiceReads & Pick<Cluster['volumes'], 'transfers'> & Pick<Cluster, 'problems'>
+
+export async function diagnose(
+  world: ClientWorld,
+  o: DoctorOptions | undefined,
+  everywhere = everywhereOver(world),
+): Promise<Diagnosis> {
   const own = ['node', 'only']
   headOf('doctor', o, own)
   const { node, only } = o ?? {}
   if (only !== undefined && only !== 'hosts') throw invalidOption('only', 'doctor: only: expected hosts', only)
   const flow = new Workflow(world, 'doctor', o, own)
-  const findings = only === 'hosts' ? findHosts(await checkHosts(flow, node)) : await findAll(flow, node)
+  const findings = only === 'hosts' ? findHosts(await checkHosts(flow, node)) : await findAll(flow, everywhere, node)
   return { safe: findings.every(({ state }) => state !== 'stop'), findings }
 }
 
-async function findAll(flow: Workflow, ref: string | undefined): Promise<readonly Finding[]> {
-  const { cluster, call } = flow
+function everywhereOver({ caller, clock, warnings }: ClientWorld): Everywhere {
+  const calls = callsOver(callerIn(allNamespaces, caller), clock, warnings)
+  return {
+    services: { list: (filter = {}, o) => calls.call('services.list', { filter: filterOf('services.list', filter) }, o) },
+    tasks: tasksOver(calls),
+    problems: (o) => calls.call('problems.list', {}, o),
+    transfers: (o) => calls.call('volumes.transfers', {}, o),
+  }
+}
+
+async function findAll(flow: Workflow, everywhere: Everywhere, ref: string | undefined): Promise<readonly Finding[]> {
+  const { cluster, calls, call } = flow
   // Run the calls concurrently: without a leader, each of them waits for an election.
   const [next, { items, stale }, authority, services, dials] = await Promise.all([
     ref === undefined ? undefined : cluster.nodes.get(ref, call),
     cluster.nodes.list(call),
     cluster.ca.show(call),
-    findServices(cluster.everywhere, call),
-    cluster.checkDials(call).catch(withoutDials),
+    findServices(everywhere, call),
+    calls.call('nodes.dials', {}, call).catch(withoutDials),
   ])
   const hosts = findHosts(await hostReports(flow, next === undefined ? items : [next], stale, next?.id))
   const copies = stale
     ? []
     : (
         await Promise.all([
-          findCopies(cluster, call),
-          findFailedCopies(cluster.everywhere, call),
-          findOverdueCopies(cluster.everywhere, call),
+          findCopies({ checkBlobs: (o) => calls.call('blobs.check', {}, o) }, call),
+          findFailedCopies(everywhere, call),
+          findOverdueCopies(everywhere, call),
         ])
       ).flat()
   // Ask for the status last. It never waits, and counts the managers that are reachable by now.

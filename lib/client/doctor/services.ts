@@ -2,17 +2,19 @@
 
 import { SkeinError } from '../../base/errors.js'
 import type { Call } from '../../contract/call.js'
+import type { Cluster } from '../../contract/cluster.js'
 import type { Finding } from '../../contract/doctor.js'
 import type { Service } from '../../contract/service-state.js'
 import type { Task } from '../../contract/tasks.js'
 import { listOf } from '../../model/host-measures.js'
 import { type InNamespace, qualifiedName } from '../../model/namespace.js'
-import type { PlainCalls } from '../workflow.js'
+
+export type ServiceReads = Pick<Cluster, 'tasks'> & { readonly services: Pick<Cluster['services'], 'list'> }
 
 /** Each explanation costs two calls and a line. The services with the fewest running tasks come first. */
 const explainedMax = 5
 
-export async function findServices(cluster: Pick<PlainCalls, 'services' | 'tasks'>, call: Call): Promise<readonly Finding[]> {
+export async function findServices(cluster: ServiceReads, call: Call): Promise<readonly Finding[]> {
   const services = (await cluster.services.list({}, call)).items.filter(({ job }) => job === undefined)
   const short = services.filter(({ running, desired }) => running < desired).sort((a, b) => a.running - b.running)
   const explained = short.slice(0, explainedMax).map(async (service) => {
@@ -33,7 +35,7 @@ export async function findServices(cluster: Pick<PlainCalls, 'services' | 'tasks
   return [...(await Promise.all(explained)), ...rest, ...notReady]
 }
 
-async function explain({ tasks }: Pick<PlainCalls, 'tasks'>, { id }: Service, call: Call): Promise<string | undefined> {
+async function explain({ tasks }: ServiceReads, { id }: Service, call: Call): Promise<string | undefined> {
   try {
     const task = firstMissing((await tasks.list({ service: id }, call)).items)
     if (task === undefined) return undefined

@@ -1,7 +1,7 @@
 /** Replaces the paths of the caller's host in a spec by the digests of what they hold. */
+
 import { basename, isAbsolute, relative, resolve, sep } from 'node:path'
 import { isSkeinError } from '../../base/errors.js'
-import type { Cluster } from '../../contract/cluster.js'
 import type { SendOptions } from '../../contract/services.js'
 import { ignoreFile } from '../../files/folder.js'
 import { copyNameOf, isDigest, isUnsent } from '../../model/files.js'
@@ -9,6 +9,8 @@ import type { Mount } from '../../model/mount.js'
 import { resolveServiceSpec } from '../../model/resolve-service.js'
 import type { ServiceSpec, TaskTemplate } from '../../model/service.js'
 import { invalid } from '../../model/validate.js'
+import { blobsClient } from '../blobs.js'
+import type { Calls } from '../calls.js'
 import { type Parcel, readParcel, reserveParcel, sendParcel, withRemedy } from './parcel.js'
 
 export const ignoreRemedy = `list what the task does not need in ${ignoreFile}`
@@ -61,8 +63,9 @@ export function withPathsOf(given: ServiceSpec | undefined, spec: ServiceSpec): 
   }
 }
 
-export async function sendFilesOf(blobs: Cluster['blobs'], given: ServiceSpec, o: SendOptions = {}): Promise<ServiceSpec> {
+export async function sendFilesOf(calls: Calls, given: ServiceSpec, o: SendOptions = {}): Promise<ServiceSpec> {
   const { signal } = o
+  const { blobs } = blobsClient(calls)
   const { spec, parcels } = await readFilesOf(given, signal)
   for (const parcel of parcels) {
     const isStored = await reserveParcel(blobs, parcel, signal ? { signal } : {}).catch((error: unknown) => {

@@ -9,24 +9,31 @@ import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { CallHead } from '../../contract/call.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../contract/call-options.js'
+import type { Cluster } from '../../contract/cluster.js'
 import type { ControlCaller, Params, Verb } from '../../contract/control.js'
 import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../contract/kv.js'
 import { ttlSchema, ttlWords } from '../../contract/kv.js'
 import type { Version } from '../../contract/objects.js'
 import { readParams } from '../../contract/read-params.js'
 import type { HeldLease } from '../../coordination/held-lease.js'
+import type { Coordinated } from '../../features/coordination/client.js'
 import { transactionBytesMax, transactionItemsMax } from '../../model/kv.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
+import type { ClientWorld } from '../calls.js'
 import { EphemeralKeys } from './ephemeral-keys.js'
 import { keyList } from './kv-list.js'
 import { jsonOf, parsed, textOf } from './kv-text.js'
 import { watchKeys } from './kv-watch.js'
 
 /** Resolves with the lease that ends with this peer or client. */
-export type ProcessLease = (head: CallHead) => Promise<Pick<HeldLease, 'id' | 'signal' | 'writeKeys'>>
+type ProcessLease = (head: CallHead) => Promise<Pick<HeldLease, 'id' | 'signal' | 'writeKeys'>>
 type WireWrite = Params<'kv.transaction'>['writes'][number]
 
 const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
+
+export function kvClient({ caller, clock, warnings, coordinator, logger }: ClientWorld & Coordinated): Pick<Cluster, 'kv'> {
+  return { kv: kvOver(caller, clock, warnings, (head) => coordinator.processLease(head), logger) }
+}
 
 export function kvOver(
   caller: ControlCaller,

@@ -7,12 +7,13 @@ import { invalidOption } from '../../contract/call-options.js'
 import type { RollbackTarget } from '../../contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../contract/stacks.js'
 import type { ServiceSpec } from '../../model/service.js'
+import type { ClientWorld } from '../calls.js'
 import { sendFiles } from '../files/stack-files.js'
 import { addressesOf } from '../waiting/addresses.js'
 import { warnOfImageVolumes } from '../waiting/image-volumes.js'
 import { warnOfKeptFiles } from '../waiting/kept-files.js'
 import { noteUnreachableNames } from '../waiting/unreachable-names.js'
-import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
+import { refuseNonFlags, Workflow } from '../workflow.js'
 import { serviceChangesOf } from './admit.js'
 import { DeployRecord } from './deploy-record.js'
 import { withImagesBuilt } from './images.js'
@@ -28,11 +29,7 @@ const kinds = ['secret', 'config'] as const
 /** A deploy starts over each time another deploy of the stack has written first. Each of those costs it about two attempts. */
 const beginAttemptsMax = 50
 
-export async function deployStack(
-  world: WorkflowWorld,
-  source: StackSource,
-  o: DeployOptions | undefined,
-): Promise<DeployResult> {
+export async function deployStack(world: ClientWorld, source: StackSource, o: DeployOptions | undefined): Promise<DeployResult> {
   const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, ['prune', 'build', 'wait', 'ifVersion', 'confirm'])
   const options = checkDeployOptions(flow, o)
   const place = takePlace(flow)

@@ -1,4 +1,4 @@
-/** The calls of `cluster.stacks` that plan and deploy. `workflows.ts` loads this module on first use. */
+/** The calls of `cluster.stacks` that plan and deploy. `loadDeploys` loads this module on first use. */
 export { deployStack } from './deploy.js'
 export { planStack } from './plan.js'
 export { planRollback, rollBackStack } from './rollback.js'

@@ -7,7 +7,7 @@ import type { Params } from '../../contract/control.js'
 import { clipped } from '../../model/event.js'
 import { claimMs, type ReleaseStage } from '../../model/release.js'
 import { isPromotionError } from '../follow/canary-wait.js'
-import { withoutHistory } from '../releases.js'
+import { releasesOver, withoutHistory } from '../releases.js'
 import type { Workflow } from '../workflow.js'
 
 /** The last report has its own deadline, because that of the deploy may be used up. An aborted caller waits for it. */
@@ -28,7 +28,7 @@ export class OpenRelease {
 
   /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy of the stack has written since it was read */
   static async begin(flow: Workflow, params: Params<'releases.begin'>): Promise<OpenRelease> {
-    const begun = await flow.cluster.releases.begin(params, flow.call).catch(withoutHistory)
+    const begun = await releasesOver(flow.calls).begin(params, flow.call).catch(withoutHistory)
     return new OpenRelease(flow, params, begun ?? undefined)
   }
 
@@ -42,13 +42,13 @@ export class OpenRelease {
 
   /** The options for a write. @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if a later deploy or a removal has taken over */
   async claim(call = this.#flow.call, handover?: readonly string[]): Promise<Call> {
-    const [{ cluster, clock }, { place }] = [this.#flow, this.#attempt]
+    const [{ calls, clock }, { place }] = [this.#flow, this.#attempt]
     // The claim also ages during a block of the app, which `now` may leave out.
     const askedAtMs = clock.wallMs()
     if (this.#ref !== undefined && (this.#stage !== 'writing' || Math.abs(askedAtMs - this.#claimedAtMs) >= claimMs / 3)) {
       const report = { ...this.#ref, stage: 'writing', ...(place !== undefined && { place }) } as const
       // The wait must outlast the claim of a deploy that has died.
-      this.number = (await cluster.releases.report(report, { deadlineMs: 3 * claimMs, ...call })) ?? this.number
+      this.number = (await releasesOver(calls).report(report, { deadlineMs: 3 * claimMs, ...call })) ?? this.number
       this.#claimedAtMs = askedAtMs
       this.#stage = 'writing'
     }
@@ -86,14 +86,14 @@ export class OpenRelease {
 
   async #leave(o: { readonly isUnchanged: boolean }): Promise<void> {
     const { stack, since, place } = this.#attempt
-    if (place !== undefined) await this.#flow.cluster.releases.leave({ stack, since, place, ...o }, this.#lastCall)
+    if (place !== undefined) await releasesOver(this.#flow.calls).leave({ stack, since, place, ...o }, this.#lastCall)
   }
 
   /** Call before a long wait. Lets other deploys in, so that a fix need not wait for a rollout that hangs. */
   async rest(stage: Exclude<ReleaseStage, 'writing'>): Promise<void> {
     if (this.#ref === undefined || this.#stage !== 'writing') return
     try {
-      await this.#flow.cluster.releases.report({ ...this.#ref, stage }, this.#flow.call)
+      await releasesOver(this.#flow.calls).report({ ...this.#ref, stage }, this.#flow.call)
       this.#stage = stage
     } catch {
       // The wait outlasts a lost quorum, and the last report makes up for this one.
@@ -119,7 +119,9 @@ export class OpenRelease {
   async #end(report: Omit<Params<'releases.report'>, 'stack' | 'id'>): Promise<void> {
     if (this.#ref === undefined || this.#hasEnded) return
     this.#hasEnded = true
-    await this.#flow.cluster.releases.report({ ...this.#ref, ...report }, this.#lastCall).catch(() => undefined)
+    await releasesOver(this.#flow.calls)
+      .report({ ...this.#ref, ...report }, this.#lastCall)
+      .catch(() => undefined)
   }
 
   get #lastCall(): Call {

@@ -8,7 +8,7 @@ import type { Call } from '../../contract/call.js'
 import type { Secret } from '../../contract/payloads.js'
 import type { Service } from '../../contract/service-state.js'
 import type { PayloadKind } from '../../model/payload.js'
-import { withoutHistory } from '../releases.js'
+import { releasesOver, withoutHistory } from '../releases.js'
 import type { Workflow } from '../workflow.js'
 import { isOvertaken } from './place.js'
 
@@ -79,7 +79,7 @@ export async function removeOutdated(
     const versions = rollout === undefined ? [] : await cluster.services.versions(id, flow.call)
     for (const name of versions.flatMap((version) => version[`${kind}s`])) needed.add(name)
   }
-  const history = await cluster.releases.history(stack, flow.call).catch(withoutHistory)
+  const history = await releasesOver(flow.calls).history(stack, flow.call).catch(withoutHistory)
   for (const name of history?.items.flatMap((release) => release[`${kind}s`]) ?? []) needed.add(name)
   const removed: string[] = []
   for (const { id, name } of outdated.filter((each) => !needed.has(each.name))) {

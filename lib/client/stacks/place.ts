@@ -1,12 +1,12 @@
 /** A deploy's place in the line of its stack's deploys. `store/nouns/release/fence-ops` has the rules. */
 
 import { isSkeinError } from '../../base/errors.js'
-import { withoutHistory } from '../releases.js'
+import { releasesOver, withoutHistory } from '../releases.js'
 import type { Workflow } from '../workflow.js'
 
 /** Undefined below level 6, and for a caller that may not write. Such a caller can still wait for an unchanged stack. */
-export async function takePlace({ cluster, call }: Workflow): Promise<number | undefined> {
-  return await cluster.releases
+export async function takePlace({ calls, call }: Workflow): Promise<number | undefined> {
+  return await releasesOver(calls)
     .enter(call)
     .catch((error: unknown) => (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') ? undefined : withoutHistory(error)))
 }

@@ -1,13 +1,15 @@
 /** `stacks.plan`: what a deploy would do. Changes nothing. */
+
 import { createHash } from 'node:crypto'
 import type { Stack } from '../../compose/loaded-stack.js'
 import type { StackChange } from '../../contract/releases.js'
 import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../contract/stacks.js'
-import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
+import type { ClientWorld } from '../calls.js'
+import { refuseNonFlags, Workflow } from '../workflow.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
 import { loadSource } from './source.js'
 
-export async function planStack(world: WorkflowWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
+export async function planStack(world: ClientWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
   const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['prune', 'build'])
   const { prune = false, build = true } = o ?? {}
   refuseNonFlags(flow.name, { prune, build })

@@ -1,15 +1,16 @@
 /** `stacks.list` and `stacks.get`. A stack is whatever carries its label. */
+
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Call } from '../../contract/call.js'
 import { headOf, invalidOption, withoutRequestId } from '../../contract/call-options.js'
+import type { Cluster } from '../../contract/cluster.js'
 import type { List } from '../../contract/objects.js'
 import type { Service } from '../../contract/service-state.js'
 import type { StackDetails, StackSummary } from '../../contract/stacks.js'
 import { type InNamespace, inNamespace, namespaceOf } from '../../model/namespace.js'
 import { stackLabel } from '../../model/stack-label.js'
-import type { PlainCalls } from '../workflow.js'
 
-export async function listStacks(cluster: PlainCalls, o: Call | undefined): Promise<List<StackSummary>> {
+export async function listStacks(cluster: Cluster, o: Call | undefined): Promise<List<StackSummary>> {
   headOf('stacks.list', o)
   const all = await cluster.services.list({}, withoutRequestId(o))
   const members = new Map<string, { readonly name: string; readonly services: Service[] } & InNamespace>()
@@ -27,7 +28,7 @@ export async function listStacks(cluster: PlainCalls, o: Call | undefined): Prom
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_NO_QUORUM */
-export async function getStack(cluster: PlainCalls, name: string, o: Call | undefined): Promise<StackDetails> {
+export async function getStack(cluster: Cluster, name: string, o: Call | undefined): Promise<StackDetails> {
   headOf('stacks.get', o)
   if (typeof name !== 'string') throw invalidOption('name', `stacks: expected the name of a stack, got ${typeof name}`, undefined)
   const [filter, call] = [{ labels: { [stackLabel]: name } }, withoutRequestId(o)]

@@ -1,4 +1,5 @@
 /** `stacks.remove`, and the removal of services in the order of their dependencies. */
+
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Call } from '../../contract/call.js'
 import { withFence } from '../../contract/call-options.js'
@@ -8,13 +9,14 @@ import type { RemovedStack, RemoveStackOptions, StackEvent } from '../../contrac
 import type { GoalOutcome } from '../../contract/waiting.js'
 import { resolveDependency } from '../../model/order.js'
 import { stackLabel } from '../../model/stack-label.js'
-import { withoutHistory } from '../releases.js'
+import type { ClientWorld } from '../calls.js'
+import { releasesOver, withoutHistory } from '../releases.js'
 import { reachAll } from '../waiting/goals.js'
-import { refuseNonFlags, Workflow, type WorkflowWorld } from '../workflow.js'
+import { refuseNonFlags, Workflow } from '../workflow.js'
 import { getStack } from './read.js'
 
 export async function removeStacks(
-  world: WorkflowWorld,
+  world: ClientWorld,
   named: string | readonly string[],
   o: RemoveStackOptions | undefined,
 ): Promise<RemovedStack> {
@@ -27,7 +29,7 @@ export async function removeStacks(
   await Promise.all(names.map((name) => refuseUnknownStack(flow, name)))
   flow.throwIfOver()
   // The history goes first. That stops a deploy that is still at work, and frees the images together with the services.
-  for (const name of names) await cluster.releases.forget(name, flow.call).catch(withoutHistory)
+  for (const name of names) await releasesOver(flow.calls).forget(name, flow.call).catch(withoutHistory)
   // Such a deploy may have written until now.
   const stacks = (await Promise.all(names.map((name) => getStack(cluster, name, flow.call).catch(noneIfGone)))).flat()
   const writeOf = (labels: Service['spec']['labels']) =>
@@ -67,10 +69,12 @@ export async function removeStacks(
 }
 
 /** A stack whose objects were removed one by one still has its history. */
-async function refuseUnknownStack({ cluster, call }: Workflow, name: string): Promise<void> {
+async function refuseUnknownStack({ cluster, calls, call }: Workflow, name: string): Promise<void> {
   await getStack(cluster, name, call).catch(async (error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
-    await cluster.releases.history(name, call).catch(() => Promise.reject(error))
+    await releasesOver(calls)
+      .history(name, call)
+      .catch(() => Promise.reject(error))
   })
 }
 

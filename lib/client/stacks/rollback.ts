@@ -10,7 +10,9 @@ import { chosenReplicas } from '../../model/handover.js'
 import { guardWarnings } from '../../model/route-guards.js'
 import type { ServiceSpec } from '../../model/service.js'
 import { stackLabel } from '../../model/stack-label.js'
-import { Workflow, type WorkflowWorld } from '../workflow.js'
+import type { ClientWorld } from '../calls.js'
+import { releasesOver } from '../releases.js'
+import { Workflow } from '../workflow.js'
 import { checkDeployOptions, deployLoaded } from './deploy.js'
 import { takePlace } from './place.js'
 import { planLoaded } from './plan.js'
@@ -18,7 +20,7 @@ import { planLoaded } from './plan.js'
 const wholly = { prune: true, build: false }
 
 export async function rollBackStack(
-  world: WorkflowWorld,
+  world: ClientWorld,
   name: string,
   o: StackRollbackOptions | undefined,
 ): Promise<DeployResult> {
@@ -30,7 +32,7 @@ export async function rollBackStack(
   return await deployLoaded(flow, stack, { ...options, ...wholly, place }, target)
 }
 
-export async function planRollback(world: WorkflowWorld, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {
+export async function planRollback(world: ClientWorld, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {
   const flow = new Workflow<StackEvent>(world, 'stacks.planRollback', o, ['to'])
   const { stack, target } = await restoredStack(flow, name, o?.to)
   return { ...(await planLoaded(flow, stack, wholly)), rollbackTo: target.number }
@@ -44,7 +46,8 @@ async function restoredStack(
 ): Promise<{ readonly stack: Stack; readonly target: RollbackTarget }> {
   if (to !== undefined && !(Number.isSafeInteger(to) && to >= 0))
     throw invalidOption('to', `${flow.name}: to: expected the number of a release`, to)
-  const { releases, services } = flow.cluster
+  const { services } = flow.cluster
+  const releases = releasesOver(flow.calls)
   const target = await releases.target({ stack: name, ...(to !== undefined && { to }) }, flow.call).catch((error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
     const words = `${flow.name} needs level 5, and a manager runs an earlier release; see skein level show`

@@ -1,22 +1,22 @@
 /** The public `broadcast` and `subscribe`. Messages pass through the leader's memory, never through the log. */
+
 import { types } from 'node:util'
 import * as v from 'valibot'
-import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../contract/call-options.js'
-import type { ControlCaller } from '../../contract/control.js'
 import type { SubscribeOptions, Subscription, Topics } from '../../contract/topics.js'
 import { topicSchema } from '../../contract/topics.js'
 import { messageBytesMax } from '../../model/topic.js'
 import { encode } from '../../wire/codec.js'
 import { scan } from '../../wire/scan.js'
+import type { Calls } from '../calls.js'
 import { Receiver } from './receiver.js'
 import { Sender } from './sender.js'
 
 /** Also ends the walk through a message that contains itself. */
 const depthMax = 30
 
-export function topicsOver(caller: ControlCaller, clock: Clock): Topics {
+export function topicsClient({ caller, clock }: Pick<Calls, 'caller' | 'clock'>): Topics {
   const receiver = new Receiver(caller, clock)
   const sender = new Sender(caller, clock, () => receiver.subscribed())
   return {

@@ -4,8 +4,9 @@ import { type ErrorCode, isOneOf } from '../../base/errors.js'
 import { invalidOption, signalOf } from '../../contract/call-options.js'
 import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from '../../contract/waiting.js'
 import type { Goal, Progress } from '../../contract/watch.js'
+import type { ClientWorld } from '../calls.js'
 import { isPromotionError } from '../follow/canary-wait.js'
-import { Workflow, type WorkflowWorld } from '../workflow.js'
+import { Workflow } from '../workflow.js'
 
 export const timeoutCodes: readonly ErrorCode[] = ['ERR_SKEIN_TIMEOUT', 'ERR_SKEIN_NOT_CONVERGED', 'ERR_SKEIN_OUTCOME_UNKNOWN']
 
@@ -22,7 +23,7 @@ const precedence: readonly (readonly ErrorCode[] | 'any other')[] = [
 
 /** The public `waitFor`. */
 export async function waitForGoals(
-  world: WorkflowWorld,
+  world: ClientWorld,
   goals: readonly NamedGoal[],
   o: LongCall<WaitEvent> | undefined,
 ): Promise<readonly GoalOutcome[]> {

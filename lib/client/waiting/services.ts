@@ -3,15 +3,16 @@
 import { invalidOption } from '../../contract/call-options.js'
 import type { Service } from '../../contract/service-state.js'
 import type { ServiceOutcome, ServiceWaitEvent, ServiceWaitOptions } from '../../contract/waiting.js'
+import type { ClientWorld } from '../calls.js'
 import { goalAfter, kindOfWrite, type ServiceGoal } from '../follow/goals.js'
-import { Workflow, type WorkflowWorld } from '../workflow.js'
+import { Workflow } from '../workflow.js'
 import { warnOfImageVolumes } from './image-volumes.js'
 import { warnOfKeptFiles } from './kept-files.js'
 import { ServiceOutcomes } from './service-outcomes.js'
 import { noteUnreachableNames } from './unreachable-names.js'
 
 export async function waitForServices(
-  world: WorkflowWorld,
+  world: ClientWorld,
   changed: readonly Service[],
   o: ServiceWaitOptions | undefined,
 ): Promise<readonly ServiceOutcome[]> {

@@ -81,6 +81,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     this.#endpoints = remoteEndpoints(thread, caller, clients)
     const [self, mayLead] = [() => ({ node: this.id }), () => this.#facts.mayLead]
     this.#app = new AppSide({ ...caller.makeWorld(), self, mayLead, refusesMachines: true })
+    ClusterMembers.forward(this.#app)
     thread.onLeads = (term) => {
       this.#remember({ leading: term !== undefined })
       this.#app.leadsIn(term)

@@ -1,11 +1,11 @@
 /** The service as the only member of a stack. */
 import { deferred } from '../../../lib/base/deferred.js'
 import { messageOf } from '../../../lib/base/errors.js'
-import { clusterOver } from '../../../lib/client/cluster.js'
 import type { ControlCaller } from '../../../lib/contract/control.js'
 import type { Service } from '../../../lib/contract/service-state.js'
 import type { DeployResult, StackEvent } from '../../../lib/contract/stacks.js'
 import type { LongCall } from '../../../lib/contract/waiting.js'
+import { clusterOver } from '../../support/cluster-over.js'
 import type { Given } from '../world/operator.js'
 import { stackOf } from '../world/set-up.js'
 import { names, replicasMax, withVersion } from '../world/shapes.js'

@@ -1,7 +1,8 @@
 /** States of the app, and work beside the service. */
-import { clusterOver } from '../../../lib/client/cluster.js'
+
 import { callerIn } from '../../../lib/client/namespaces.js'
 import type { Services } from '../../../lib/contract/services.js'
+import { clusterOver } from '../../support/cluster-over.js'
 import { judgeTeamWork, judgeWriter } from '../judges/namespaces.js'
 import { names, sideSpec } from '../world/shapes.js'
 import type { World } from '../world/world.js'

@@ -1,0 +1,12 @@
+/** The public `locks`, `duties`, `singleton` and `cron`. */
+import type { Coordination } from '../../contract/leases.js'
+import type { Coordinator } from '../../coordination/coordinator.js'
+
+export interface Coordinated {
+  /** Holds the leases of one namespace. The peer or client stops it. */
+  readonly coordinator: Coordinator
+}
+
+export function coordinationClient({ coordinator }: Coordinated): Coordination {
+  return coordinator.api
+}

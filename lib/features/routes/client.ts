@@ -1,0 +1,21 @@
+/** The public `certificates` and `why`. */
+
+import type { Calls } from '../../client/calls.js'
+import { certificatesOver } from '../../client/certificates.js'
+import type { Cluster } from '../../contract/cluster.js'
+import { targetOf } from '../../model/url-target.js'
+
+export function routesClient(calls: Calls): Pick<Cluster, 'certificates' | 'why'> {
+  const { call, clock } = calls
+  return {
+    certificates: certificatesOver(calls),
+    async why(url, o) {
+      const { host, port } = targetOf(url)
+      const endMs = clock.now() + (o?.deadlineMs ?? Number.POSITIVE_INFINITY) * 0.9
+      const { addressesOf, tryConnection, withConnection } = await import('../../client/why.js')
+      const addresses = await addressesOf(o?.address ?? host)
+      const answer = await call('routes.why', { url, addresses }, o, { own: ['address'], name: 'why' })
+      return await withConnection(answer, addresses, port, (to) => tryConnection(to, port, endMs - clock.now(), o?.signal))
+    },
+  }
+}

@@ -1,0 +1,19 @@
+/** The public `volumes`. */
+
+import type { Calls } from '../../client/calls.js'
+import { transfersOver } from '../../client/transfers.js'
+import type { Cluster } from '../../contract/cluster.js'
+
+export function volumesClient(calls: Calls): Pick<Cluster, 'volumes'> {
+  const { call } = calls
+  return {
+    volumes: {
+      ...transfersOver(calls),
+      list: (o) => call('volumes.list', {}, o),
+      get: (name, o) => call('volumes.get', { name }, o),
+      bind: (name, node, o) => call('volumes.bind', { name, node, empty: o?.empty ?? false }, o, { own: ['empty'] }),
+      reserve: async (specs, o) => void (await call('volumes.reserve', { specs }, o)),
+      remove: async (name, o) => void (await call('volumes.remove', { name, force: o?.force ?? false }, o, { own: ['force'] })),
+    },
+  }
+}

@@ -1,0 +1,14 @@
+import type { Clock } from '../../lib/base/clock.js'
+import { type Logger, silentLogger } from '../../lib/base/logger.js'
+import { systemRandom } from '../../lib/base/system.js'
+import { apiOver } from '../../lib/client/namespace-apis.js'
+import { callerIn } from '../../lib/client/namespaces.js'
+import type { Cluster } from '../../lib/contract/cluster.js'
+import type { ControlCaller } from '../../lib/contract/control.js'
+import type { Replication } from '../../lib/contract/machines.js'
+
+/** The public object directly on a caller, without the queue and the gathering of puts that a client has. */
+export function clusterOver(caller: ControlCaller, clock: Clock, logger?: Pick<Logger, 'warn'>): Cluster & Replication {
+  const world = { caller, clock, random: systemRandom, logger: { ...silentLogger, ...logger }, self: () => ({ node: 'client' }) }
+  return apiOver(world, (name) => clusterOver(callerIn(name, caller), clock, logger)).api
+}
