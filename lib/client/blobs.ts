@@ -4,7 +4,6 @@ import { stat } from 'node:fs/promises'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { type BlobSource, type Source, sendBlobs, sourceOfBytes, sourceOfFile } from '../blobs/index.js'
 import { type Blobs, digestsPerCallMax, type TransferOptions } from '../contract/blobs.js'
-import type { Call } from '../contract/call.js'
 import { invalidOption, refuseUnknown, sharedOptions, stepOf } from '../contract/call-options.js'
 import type { Cluster } from '../contract/cluster.js'
 import { blobsLevel, shortDigest } from '../model/blob.js'
@@ -21,14 +20,13 @@ export function blobsClient(calls: Calls): Pick<Cluster, 'blobs'> {
       const what = o.what ?? (typeof given === 'string' ? given : `blob ${shortDigest(source.digest)}`)
       return { digest: source.digest, sizeBytes: source.sizeBytes, sentBytes: await send(calls, what, [source], o) }
     },
-    async missing(digests: readonly string[], o?: Call, sizeBytes?: number) {
+    async missing(digests, o) {
       const missing: string[] = []
       for (let at = 0; at < digests.length; at += digestsPerCallMax) {
         const some = { digests: digests.slice(at, at + digestsPerCallMax) }
         missing.push(...(await calls.call('blobs.missing', some, o).catch(failureOf('blobs.missing'))))
       }
-      if (sizeBytes === undefined || missing.length > 0) return missing
-      return await calls.call('blobs.reserve', { blobs: digests.map((digest) => ({ digest, sizeBytes })) }, o)
+      return missing
     },
   }
   return { blobs }

@@ -42,8 +42,6 @@ export interface Blobs {
   put(source: string | Uint8Array, o?: PutBlobOptions): Promise<SentBlob>
   /** Those of the digests that `put` would have to send. */
   missing(digests: readonly string[], o?: Call): Promise<readonly string[]>
-  /** Also reserves the blob, which has that size, if it is stored. @internal */
-  missing(digests: readonly [string], o: Call, reservedBytes: number): Promise<readonly string[]>
 }
 
 /** What a node needs to read a blob. @internal */

@@ -13,7 +13,7 @@ import {
   spareVoters,
 } from '../../model/dials.js'
 import { listOf } from '../../model/host-measures.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import { type Facts, findingOf, namesOf, type Remark, unknown, watch } from './findings.js'
 
 /** Empty if a majority of the voters that stay are known to reach each other. */
@@ -77,7 +77,7 @@ function remarksOnClosed(facts: Facts, { dials }: DialReport): readonly Remark[]
 }
 
 function isOlder(node: Node): boolean {
-  return (softwareOf(node)?.level ?? 1) < dialLevel
+  return nodeLevelOf(node) < dialLevel
 }
 
 function among(nodes: readonly Node[], ids: readonly string[]): readonly Node[] {

@@ -1,4 +1,5 @@
 /** A file or folder of the caller's, from its first reading to its upload. */
+
 import { createHash } from 'node:crypto'
 import { createWriteStream } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -10,6 +11,8 @@ import type { Call } from '../../contract/call.js'
 import type { Cluster } from '../../contract/cluster.js'
 import { type Folder, type FolderOptions, folderInMemory, folderOnDisk } from '../../files/folder.js'
 import { changedMeanwhile, digestOf, pack } from '../../files/pack.js'
+import { blobsClient } from '../blobs.js'
+import type { Calls } from '../calls.js'
 
 export interface Parcel {
   readonly folder: Folder
@@ -66,8 +69,9 @@ export function withRemedy(error: unknown, remedy: string): unknown {
 }
 
 /** False if the parcel has to be sent. Without a reservation, a stored parcel could be collected before the write that names it. */
-export async function reserveParcel(blobs: Cluster['blobs'], { digest, packedBytes }: Parcel, call: Call): Promise<boolean> {
-  return (await blobs.missing([digest], call, packedBytes)).length === 0
+export async function reserveParcel(calls: Calls, { digest, packedBytes }: Parcel, call: Call): Promise<boolean> {
+  if ((await blobsClient(calls).blobs.missing([digest], call)).length > 0) return false
+  return (await calls.call('blobs.reserve', { blobs: [{ digest, sizeBytes: packedBytes }] }, call)).length === 0
 }
 
 /** Uploads a parcel through a temporary file. An upload that was cut off goes on where it was. */

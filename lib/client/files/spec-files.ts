@@ -68,7 +68,7 @@ export async function sendFilesOf(calls: Calls, given: ServiceSpec, o: SendOptio
   const { blobs } = blobsClient(calls)
   const { spec, parcels } = await readFilesOf(given, signal)
   for (const parcel of parcels) {
-    const isStored = await reserveParcel(blobs, parcel, signal ? { signal } : {}).catch((error: unknown) => {
+    const isStored = await reserveParcel(calls, parcel, signal ? { signal } : {}).catch((error: unknown) => {
       // A worker's key may confirm a service, and uploads nothing. The write refuses whatever else the caller may not do.
       if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) return true
       throw error

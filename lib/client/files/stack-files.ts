@@ -56,7 +56,7 @@ export async function sendFiles(flow: Workflow<StackEvent>, parcels: StackFiles[
     remainingMs === undefined ? [] : AbortSignal.timeout(Math.min(remainingMs, 2 ** 31 - 1)),
   ].flat()
   for (const { service, parcel } of parcels) {
-    if (await reserveParcel(flow.cluster.blobs, parcel, flow.call)) continue
+    if (await reserveParcel(flow.calls, parcel, flow.call)) continue
     const onProgress = (doneBytes: number, sizeBytes: number): void =>
       flow.emit({ type: 'transfer', service, what: parcel.folder.name, doneBytes, sizeBytes })
     await sendParcel(flow.cluster.blobs, parcel, { signal: AbortSignal.any(signals), onProgress }).catch((error: unknown) => {
