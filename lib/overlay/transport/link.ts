@@ -4,6 +4,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { Rounds } from '../../base/rounds.js'
 import { authorize, refuseToAsk } from '../../contract/authorize.js'
 import { type Credentials, type Identity, type LinkSide, mustRenew, outdatedClient, type Trust } from '../../security/index.js'
+import { badFrame } from '../../wire/frame.js'
 import { Assembler, channels, type Frame, type MessageChannel, type RaftLane, readFrame } from '../../wire/index.js'
 import { type Established, Handshake, type LinkPurpose, type Self, type Step } from './handshake.js'
 import { afterFairly, judgeSilence } from './lateness.js'
@@ -498,8 +499,4 @@ function brokenOff(address: string, { evidence, reason }: ConnectionEnd): SkeinE
   // `evidenceOf` reads this error code.
   const cause = evidence === 'reset' ? Object.assign(new Error(words), { code: 'ECONNRESET' }) : undefined
   return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address }, { cause })
-}
-
-function badFrame(path: string, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `frame ${path}: ${words}`, { path: `frame.${path}` })
 }

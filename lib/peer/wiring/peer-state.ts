@@ -5,7 +5,6 @@ import { SkeinError } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
 import type { Shelf } from '../../blobs/index.js'
 import type { Seeds } from '../../client/connection/seeds.js'
-import type { Bulk } from '../../contract/peers/bulk.js'
 import type { ManagerAddress } from '../../contract/peers/session.js'
 import type { FullManager } from '../../features/manager-list.js'
 import type { Ingress } from '../../ingress/index.js'
@@ -125,10 +124,6 @@ export class PeerState {
 
   thePool(): LinkPool {
     return started(this.pool, 'links')
-  }
-
-  theBulk(): Bulk {
-    return this.bulk
   }
 
   theShelf(): Shelf {

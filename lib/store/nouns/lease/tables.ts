@@ -1,9 +1,11 @@
 /** The tables of leases, claims and duties, with their indexes. Pure. */
+
 import { type Claim, type DutyRecord, keyIn, type Lease, nameKey, ticketKey } from '../../../model/lease.js'
 import { defaultNamespace, type InNamespace } from '../../../model/namespace.js'
 import type { Table } from '../../noun.js'
 import { SortedTable } from '../../sorted-table.js'
 import { Tally, type TallyView } from '../../tally.js'
+import { addTo } from '../task/census.js'
 
 export type LeaseRow =
   | { readonly kind: 'lease'; readonly key: string; readonly record: Lease | undefined }
@@ -166,12 +168,6 @@ export class LeaseTables {
   #addLoad(claim: Claim, by: 1 | -1): void {
     if (claim.fence !== undefined) addTo(this.#loads, loadKey(claim), by)
   }
-}
-
-function addTo<Key>(counts: Map<Key, number>, key: Key, by: 1 | -1): void {
-  const count = (counts.get(key) ?? 0) + by
-  if (count === 0) counts.delete(key)
-  else counts.set(key, count)
 }
 
 /** The keys of all tenants sort before those of `default`. */
