@@ -5,6 +5,6 @@
  * Source: Docker Swarm's agent.
  * @module
  */
-export { Agent, type AgentLink, type AgentOptions, type AgentStopOptions } from './agent.js'
+export { Agent, type AgentLink, type AgentOptions } from './agent.js'
 export type { TaskNames, TaskTraffic } from './task-traffic.js'
 export type { TaskWitness } from './task-witness.js'

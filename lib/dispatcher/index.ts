@@ -7,7 +7,6 @@
  */
 export { isInCatalog } from './catalog-source.js'
 export { Dispatcher } from './dispatcher.js'
-export type { HeartbeatSettings } from './heartbeat.js'
 export type { Member } from './node-verdicts.js'
 export type { Membership } from './node-watch.js'
 export { freshLoad } from './observed-rows.js'

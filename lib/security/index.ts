@@ -12,7 +12,6 @@ export {
   certificateMaxBytes,
   digestOf,
   issueCertificate,
-  type ReadCertificate,
   readCertificate,
   type Subject,
   serialBytes,
@@ -21,7 +20,7 @@ export {
 } from './certificate.js'
 export { openKeyring, withNextKeyring } from './cluster-keys.js'
 export * from './credentials.js'
-export { type FoundingRoot, foundingRoot } from './founding-root.js'
+export { foundingRoot } from './founding-root.js'
 export * from './identity.js'
 export * from './join-token.js'
 export * from './key-store.js'

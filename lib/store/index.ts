@@ -6,37 +6,14 @@
  * @module
  */
 
-export type { KeyValue } from '../model/kv.js'
-export { type Applied, applyCommand } from './apply.js'
-export type { Change, ChangeKind, StoreChange } from './changes.js'
+export { applyCommand } from './apply.js'
+export type { Change } from './changes.js'
 export { commandBytesMax, decodeCommand, encodeCommand } from './command-codec.js'
 export { brokenInvariants } from './invariants.js'
-export { keyBytesMax, valueBytesMax } from './nouns/kv/ops.js'
-export { requestsKept } from './nouns/request/rows.js'
-export {
-  findConfig,
-  findNetwork,
-  findNode,
-  findSecret,
-  findService,
-  findTask,
-  managersOf,
-  newestTask,
-  servicesUsing,
-  taskName,
-} from './queries.js'
+export { valueBytesMax } from './nouns/kv/ops.js'
+export { findConfig, findNetwork, findNode, findSecret, findService, findTask } from './queries.js'
 export { snapshotChunks, tablesFromChunks } from './snapshot.js'
-export {
-  type Accepted,
-  type ChangeListener,
-  type Propose,
-  refusalOf,
-  Store,
-  type StoreOptions,
-  type SubmitOptions,
-} from './store.js'
+export { type Accepted, type ChangeListener, type Propose, refusalOf, Store } from './store.js'
 export { Tables } from './tables.js'
-export { type Transaction, type TransactionOptions, transact } from './transaction.js'
+export { transact } from './transaction.js'
 export type { View } from './view.js'
-export { markEveryMs, queuedMax, retainedMax, type WatchOptions } from './watch.js'
-export { type NamespaceView, within } from './within.js'

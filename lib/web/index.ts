@@ -4,4 +4,4 @@
  * May import: base, model, contract, raft/core. Must never know: peers, the command line.
  * @module
  */
-export { readPage } from './read-page.js'
+export {}

@@ -5,8 +5,8 @@
  * Source: memberlist's encrypted gossip and libnetwork's key rotation; nonces and keys by sender are our own.
  * @module
  */
-export { DatagramLane, type DatagramLaneOptions, type LaneCounters, type Packet } from './datagram-lane.js'
-export type { DatagramReader, DatagramSocket } from './datagram-socket.js'
-export { type Fate, MemoryDatagrams } from './memory-datagrams.js'
-export { type DropReason, dropReasons, packetMaxBytes, payloadMaxBytes, sealBytes } from './sealing.js'
+export { DatagramLane, type DatagramLaneOptions, type Packet } from './datagram-lane.js'
+export type { DatagramSocket } from './datagram-socket.js'
+export { MemoryDatagrams } from './memory-datagrams.js'
+export { packetMaxBytes, payloadMaxBytes, sealBytes } from './sealing.js'
 export { UdpSocket } from './udp-socket.js'

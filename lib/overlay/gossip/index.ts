@@ -5,9 +5,7 @@
  * Source: van Renesse et al. 2008 (Scuttlebutt), chitchat's reset, moby's NetworkDB for what went wrong there.
  * @module
  */
-export { Gossip, type GossipCounters, type GossipOptions, type ScopeOptions } from './gossip.js'
-export type { RowChange, Summary } from './keyspace.js'
-export { gossipMessageMaxBytes, rowMaxBytes } from './messages.js'
-export type { Part } from './rights.js'
-export { defaultSpaceTiming, type OwnerState, type SpaceTiming } from './space.js'
-export { Table, type TableChange, type TableRow } from './table.js'
+export { Gossip } from './gossip.js'
+export { rowMaxBytes } from './messages.js'
+export type { OwnerState } from './space.js'
+export { Table, type TableRow } from './table.js'

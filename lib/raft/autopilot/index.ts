@@ -5,7 +5,7 @@
  * Source: Ongaro 2014 §4.2; dead and stable servers as in hashicorp's raft-autopilot.
  * @module
  */
-export { Autopilot, type AutopilotWorld } from './autopilot.js'
+export { Autopilot } from './autopilot.js'
 export { Health, type Look } from './health.js'
 export { type AutopilotOptions, type ResolvedAutopilotOptions, resolveAutopilotOptions } from './options.js'
 export {

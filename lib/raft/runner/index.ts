@@ -5,7 +5,7 @@
  * Source: Ongaro 2014 §3.8, §4, §5, §6.3, §6.4, §10.2.1. The ordering rules are in ../README.md.
  * @module
  */
-export type { ConfChange, ConfState, RaftId } from '../core/index.js'
+export type { ConfState, RaftId } from '../core/index.js'
 export { alignMachine } from './disk/bootstrap.js'
 export type { RaftRunnerMetrics } from './metrics.js'
 export { type RaftRunnerOptions, resolveRunnerOptions } from './options.js'
@@ -17,4 +17,4 @@ export type { EntryPosition, StateMachine } from './state-machine.js'
 export type { QuorumStatus, RaftRunnerStatus } from './status.js'
 export type { Summary } from './summary.js'
 export type { RaftTransport } from './wire/outbox.js'
-export { decodeFrame, encodeFrame, frameHead, raftFrameLimitBytes, raftFrameVersion } from './wire/raft-codec.js'
+export { decodeFrame, encodeFrame, frameHead } from './wire/raft-codec.js'

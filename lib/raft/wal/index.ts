@@ -17,16 +17,7 @@ export {
   unpackRaftId,
 } from './entry-codec.js'
 export { nodeFiles, type WalFile, type WalFiles } from './files.js'
-export {
-  type Damage,
-  inspectLog,
-  type LogItem,
-  type LogReport,
-  listLog,
-  readLog,
-  type SegmentReport,
-  type SnapshotReport,
-} from './inspect.js'
+export { type Damage, inspectLog, type LogItem, type LogReport, listLog, readLog } from './inspect.js'
 export { lockDir, lockName } from './lock.js'
 export { MemoryFiles } from './memory-files.js'
 export { Packer, scalarMaxBytes, Unpacker } from './msgpack.js'
@@ -35,5 +26,5 @@ export { RaftDisk, type RaftDiskOpened, type RaftDiskOptions } from './raft-disk
 export { corrupt, type Repair } from './recover.js'
 export type { WalContents } from './replay.js'
 export type { SnapshotDigest, SnapshotId, SnapshotReader } from './snapshot-reader.js'
-export { Snapshots, type SnapshotsOptions } from './snapshots.js'
-export { Wal, type WalMetrics, type WalOpened, type WalOptions } from './wal.js'
+export { Snapshots } from './snapshots.js'
+export type { WalMetrics } from './wal.js'

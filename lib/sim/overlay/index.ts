@@ -1,3 +1,3 @@
-export { type Conditions, calm, OverlayNetwork } from './conditions.js'
-export { type MemberPhase, OverlaySim, type OverlaySimOptions, type SimObservation } from './overlay-sim.js'
+export { calm, OverlayNetwork } from './conditions.js'
+export { OverlaySim } from './overlay-sim.js'
 export * from './scenarios.js'
