@@ -1,5 +1,13 @@
 /** Timed targets T1 to T7 and T14 to T17. Each reports the median over its seeds, and the spread. */
-import { broadcast, detectDeath, healPartition, joinAll, meetAgain, restartAll, restartOne } from '../../lib/sim/overlay/index.js'
+import {
+  broadcast,
+  detectDeath,
+  healPartition,
+  joinAll,
+  meetAgain,
+  restartAll,
+  restartOne,
+} from '../../test/sim/overlay/index.js'
 import { atMost, median, missed, percentile, type Row, skipped, toTell } from '../report.js'
 import { type Cell, firstWord, fullSeeds, type Note, round, type Size, sizes } from './cells.js'
 

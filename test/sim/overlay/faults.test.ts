@@ -2,7 +2,7 @@
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import type { Packet } from '../../../lib/overlay/swim/index.js'
-import { calm, OverlayNetwork, OverlaySim } from '../../../lib/sim/overlay/index.js'
+import { calm, OverlayNetwork, OverlaySim } from './index.js'
 
 const networkWith = (conditions: Partial<typeof calm>, seed = 1): OverlayNetwork =>
   new OverlayNetwork({ ...calm, ...conditions }, seededRandom(seed))

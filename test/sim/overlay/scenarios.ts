@@ -1,5 +1,5 @@
-import { seededRandom, shuffle } from '../../base/random.js'
-import type { SwimOptions } from '../../overlay/swim/index.js'
+import { seededRandom, shuffle } from '../../../lib/base/random.js'
+import type { SwimOptions } from '../../../lib/overlay/swim/index.js'
 import type { Conditions } from './conditions.js'
 import { OverlaySim } from './overlay-sim.js'
 

@@ -1,5 +1,5 @@
-import { hashText, mix } from '../../base/hash.js'
-import type { MemberRecord, Share } from '../../overlay/swim/index.js'
+import { hashText, mix } from '../../../lib/base/hash.js'
+import type { MemberRecord, Share } from '../../../lib/overlay/swim/index.js'
 
 /** Pool slots per member: room for its current and earlier records, each with different sets of accusers. */
 const slotsPerMember = 128

@@ -1,4 +1,4 @@
-import type { Random } from '../../base/random.js'
+import type { Random } from '../../../lib/base/random.js'
 
 /** What the network between simulated members does to what they send. */
 export interface Conditions {

@@ -1,6 +1,6 @@
-import type { NodeId } from '../../base/ids.js'
-import { type Random, seededRandom } from '../../base/random.js'
-import { sealBytes } from '../../overlay/datagram/index.js'
+import type { NodeId } from '../../../lib/base/ids.js'
+import { type Random, seededRandom } from '../../../lib/base/random.js'
+import { sealBytes } from '../../../lib/overlay/datagram/index.js'
 import {
   type Effect,
   type Lane,
@@ -16,8 +16,8 @@ import {
   SwimCore,
   type SwimEvent,
   type SwimOptions,
-} from '../../overlay/swim/index.js'
-import { EventQueue } from '../event-queue.js'
+} from '../../../lib/overlay/swim/index.js'
+import { EventQueue } from '../../../lib/sim/event-queue.js'
 import { type Conditions, calm, OverlayNetwork } from './conditions.js'
 import { RecordPool } from './record-pool.js'
 
