@@ -15,3 +15,9 @@ export interface Clock {
   /** Runs `act` every `periodMs`. Returns an idempotent cancel function. */
   every(periodMs: number, act: () => void): () => void
 }
+
+/** The earlier of two times, where undefined means never. */
+export function earlier(a: number | undefined, b: number | undefined): number | undefined {
+  if (a === undefined || b === undefined) return a ?? b
+  return Math.min(a, b)
+}

@@ -185,3 +185,12 @@ export function isError(value: unknown): value is Error {
 export function messageOf(error: unknown): string {
   return isError(error) ? error.message : String(error)
 }
+
+/** The `code` of any thrown error, such as `ENOENT`. */
+export function codeOf(error: unknown): unknown {
+  return isError(error) && 'code' in error ? error.code : undefined
+}
+
+export function unexpectedOption(option: string, got: unknown, expected: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${String(got)}`, { option, got })
+}

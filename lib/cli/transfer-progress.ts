@@ -2,6 +2,7 @@
 import { memory } from '../base/size-text.js'
 import type { VolumeTransfer } from '../contract/transfers.js'
 import { undoWords } from '../model/restore.js'
+import { isFinalPhase } from '../model/transfer.js'
 import { cut, printable } from './print.js'
 import type { Session } from './session.js'
 
@@ -30,7 +31,7 @@ export class TransferProgress implements Disposable {
     const { id, volumes, from, to, phase, reason, copiedBytes, totalBytes, leg } = transfer
     transfer.warnings?.forEach(this.onWarning)
     const what = leg && (phase === 'syncing' || (phase === 'copying' && leg !== 'write')) ? ` ${legWords[leg]}` : ''
-    this.#open = ['done', 'failed', 'cancelled'].includes(phase) ? undefined : transfer
+    this.#open = isFinalPhase(phase) ? undefined : transfer
     if (phase === 'starting' || phase === 'done') transfer.omissions?.forEach(this.onWarning)
     const amount = phase === 'copying' && totalBytes > 0 ? amountText(copiedBytes, totalBytes) : ''
     if (this.#open !== undefined)

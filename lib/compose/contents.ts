@@ -1,5 +1,5 @@
 import type { DecodedText } from '../base/decode-text.js'
-import { isError, messageOf } from '../base/errors.js'
+import { codeOf, messageOf } from '../base/errors.js'
 
 /** A file that a stack file refers to, or why it is unreadable. `isAbsent` means that no file exists at that path. */
 export type Content = DecodedText | { readonly why: string; readonly isAbsent: boolean }
@@ -29,7 +29,7 @@ export type ReadFile = (file: string, bytesMax: number) => Promise<Uint8Array>
 
 /** For people: why a file could not be read. */
 export function whyUnreadable(error: unknown): string {
-  switch (isError(error) && 'code' in error && error.code) {
+  switch (codeOf(error)) {
     case 'ENOENT':
       return 'there is no such file'
     case 'EACCES':

@@ -1,5 +1,6 @@
+import { pathTo } from '../model/validate.js'
 import { type Field, readFlag, readText, wrong } from './fields.js'
-import { type Findings, pathTo } from './notes.js'
+import type { Findings } from './notes.js'
 import { mapOf, type Values } from './readers.js'
 import { isNothing } from './source.js'
 import type { Source } from './source-tree.js'

@@ -1,10 +1,10 @@
 /** `env_file:` of a service: one path, a list of them, or of maps with `path`, `required` and `format`. */
 import { basename, resolve } from 'node:path'
+import { pathTo } from '../model/validate.js'
 import { valueBytes } from './budget.js'
 import { type EnvText, readEnvText, readRawEnvText } from './env-file.js'
 import { type Field, readFlag, readMap, readText } from './fields.js'
 import { knownNowhere } from './keys.js'
-import { pathTo } from './notes.js'
 import type { Reading } from './reading.js'
 import type { SourceEntry, SourceScalar } from './source-tree.js'
 

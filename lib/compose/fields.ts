@@ -1,8 +1,9 @@
+import { pathTo } from '../model/validate.js'
 import { parseDurationMs } from './duration.js'
 import type { KnownKeys } from './keys.js'
 import { parseMemoryBytes } from './memory.js'
 import { nearest } from './nearest.js'
-import { type Findings, pathTo, report } from './notes.js'
+import { type Findings, report } from './notes.js'
 import { isNothing } from './source.js'
 import type { Source } from './source-tree.js'
 

@@ -2,7 +2,7 @@
 
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import { decodeText } from '../base/decode-text.js'
-import { isError, SkeinError } from '../base/errors.js'
+import { codeOf, SkeinError } from '../base/errors.js'
 import { visible } from '../base/visible.js'
 import { abilitiesOf, type Declarations, defaultImageDriver, driverOf } from '../model/driver-abilities.js'
 import { declarationsForFiles } from '../model/driver-status.js'
@@ -316,8 +316,4 @@ export function refusalOfStack(files: readonly string[], sorted: readonly Proble
 
 function shown(file: string): string {
   return file === standardInput ? 'standard input' : file
-}
-
-function codeOf(error: unknown): unknown {
-  return isError(error) && 'code' in error ? error.code : undefined
 }

@@ -16,11 +16,6 @@ export function noFindings(): Findings {
   return { problems: [], notHonoured: [], warnings: [], budget: new Budget() }
 }
 
-export function pathTo(parent: string, key: string | number): string {
-  if (typeof key === 'number') return `${parent}[${key}]`
-  return parent === '' ? key : `${parent}.${key}`
-}
-
 /** Records an error that makes the file invalid. */
 export function refuse({ path, line }: Place, why: string, findings: Findings): undefined {
   findings.problems.push({ path, line, why })

@@ -1,10 +1,10 @@
 /** Finds the place in a stack's files of something that a cluster refuses after the files were read. */
 
 import type { ServiceSpec } from '../model/service.js'
+import { pathTo } from '../model/validate.js'
 import { keyPathOf } from './check-spec.js'
 import type { Field } from './fields.js'
 import type { Place } from './note.js'
-import { pathTo } from './notes.js'
 import { fieldAt } from './readers.js'
 import { serviceName } from './service.js'
 import { entryOf } from './source.js'

@@ -1,7 +1,8 @@
 import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from 'yaml'
 import { messageOf } from '../base/errors.js'
+import { pathTo } from '../model/validate.js'
 import { depthMax, depthOf, OverBudget, readBytesOf, valueBytes } from './budget.js'
-import { type Findings, pathTo } from './notes.js'
+import type { Findings } from './notes.js'
 import type { Source, SourceEntry, SourceScalar } from './source-tree.js'
 import type { Variables } from './variables.js'
 

@@ -9,6 +9,8 @@
  *   Held nodes stay held while others return. The hold is stored in their records and survives a leader change.
  * Source: the zone brake of Kubernetes' node controller; Rapid (arXiv 1803.03620) for the cut.
  */
+
+import { earlier } from '../base/clock.js'
 import { diedNodeMessage, lateDeath, leftNodeMessage, type Node, type NodeState } from '../model/node.js'
 import type { Evidence } from '../overlay/transport/transport.js'
 import { graceMs, type HeartbeatSettings, lostAfterMs, provenDeadMs } from './heartbeat.js'
@@ -255,9 +257,4 @@ function silenceOf({ session, silentFromMs, member }: Signs, settings: Heartbeat
 
 function certain(state: NodeState, message: string): Finding {
   return { state, message, isSilence: false, nextMs: undefined }
-}
-
-function earlier(a: number | undefined, b: number | undefined): number | undefined {
-  if (a === undefined || b === undefined) return a ?? b
-  return Math.min(a, b)
 }

@@ -28,17 +28,17 @@ export function itemsOf(spec: ServiceSpec, field: string): Map<string, unknown> 
 }
 
 export function changedSettings(was: ServiceSpec, now: ServiceSpec): readonly SettingPath[] {
-  return changedKeys(was, now).flatMap((field): readonly SettingPath[] => {
+  return differingKeys(was, now).flatMap((field): readonly SettingPath[] => {
     if (versionFields.includes(field)) return []
     // These two have a required key, so they come and go as a whole.
     const isWhole = ['backup', 'preDeploy'].includes(field) && !(fieldOf(was, field) && fieldOf(now, field))
     if (isWhole || !dividedFields.includes(field)) return [[field]]
     const [before, after] = [itemsOf(was, field), itemsOf(now, field)]
-    return changedKeys(Object.fromEntries(before), Object.fromEntries(after)).flatMap((key) => {
+    return differingKeys(Object.fromEntries(before), Object.fromEntries(after)).flatMap((key) => {
       if (field === 'placement' ? key !== 'rebalance' : field === 'update' && key === 'canary') return []
       const [old, next] = [before.get(key), after.get(key)]
       const hasOptions = (field === 'routes' || field === 'ports') && old && next
-      return hasOptions ? changedKeys(old, next).map((option) => [field, key, option]) : [[field, key]]
+      return hasOptions ? differingKeys(old, next).map((option) => [field, key, option]) : [[field, key]]
     })
   })
 }
@@ -49,7 +49,8 @@ export function haveSameTemplate(one: ServiceSpec, other: ServiceSpec): boolean 
   return isDeepStrictEqual(templateOf(one), templateOf(other))
 }
 
-function changedKeys(was: object, now: object): readonly string[] {
+/** In the order of the objects' own keys. */
+export function differingKeys(was: object, now: object): readonly string[] {
   return Object.keys({ ...was, ...now }).filter((key) => !isDeepStrictEqual((was as Item)[key], (now as Item)[key]))
 }
 

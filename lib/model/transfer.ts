@@ -129,6 +129,10 @@ export interface Spare extends NodeRef, InNamespace {
   readonly isDropped?: boolean
 }
 
+export function isFinalPhase(phase: TransferPhase): boolean {
+  return phase === 'done' || phase === 'failed' || phase === 'cancelled'
+}
+
 /** The binding has not switched, and may still. */
 export function isActive({ phase }: Pick<Transfer, 'phase'>): boolean {
   return phase === 'preparing' || phase === 'copying' || phase === 'stopping' || phase === 'syncing'

@@ -19,15 +19,15 @@ export function plainData(value: unknown, path: string, depth = 0): unknown {
     throw invalid(path, `expected a finite number, got ${value}`, value)
   }
   if (value instanceof Uint8Array) return value
-  if (Array.isArray(value)) return value.map((item, index) => plainData(item, joinPath(path, index), depth + 1))
+  if (Array.isArray(value)) return value.map((item, index) => plainData(item, pathTo(path, index), depth + 1))
   if (!isPlainObject(value)) throw invalid(path, `expected plain data, got ${show(value)}`, undefined)
   // A frozen map comes from the store and cannot change, so it needs no copy.
   if (isTextMap(value)) return Object.isFrozen(value) ? value : { ...value }
   const copy: Record<string, unknown> = {}
   for (const [key, item] of Object.entries(value)) {
     // Assigning it would set the prototype instead of a key.
-    if (key === '__proto__') throw invalid(joinPath(path, key), 'this key is not allowed; choose another name', undefined)
-    if (item !== undefined) copy[key] = plainData(item, joinPath(path, key), depth + 1)
+    if (key === '__proto__') throw invalid(pathTo(path, key), 'this key is not allowed; choose another name', undefined)
+    if (item !== undefined) copy[key] = plainData(item, pathTo(path, key), depth + 1)
   }
   return copy
 }
@@ -44,7 +44,7 @@ export function check<Schema extends v.GenericSchema>(schema: Schema, value: unk
   if (result.success) return result.output
   const [issue] = result.issues
   const keys = issue.path?.map((item) => item.key) ?? []
-  const path = keys.reduce<string>((whole, key) => joinPath(whole, key as string | number), root)
+  const path = keys.reduce<string>((whole, key) => pathTo(whole, key as string | number), root)
   const last = issue.path?.at(-1)
   if (issue.type === 'strict_object' && issue.expected === 'never') {
     throw invalid(path, `unknown key; ${issue.message}`, last?.value)
@@ -189,7 +189,7 @@ function isPlainObject(value: unknown): value is Record<string, unknown> {
   return prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
-function joinPath(path: string, key: string | number): string {
+export function pathTo(path: string, key: string | number): string {
   if (typeof key === 'number') return `${path}[${key}]`
   return path === '' ? key : `${path}.${key}`
 }

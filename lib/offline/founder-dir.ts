@@ -4,7 +4,7 @@ import { access, type FileHandle, mkdir, open, readdir, rm } from 'node:fs/promi
 import { join } from 'node:path'
 import type { CopyPart, Founder } from '../backup/index.js'
 import { assert } from '../base/assert.js'
-import { isError, isSkeinError, SkeinError } from '../base/errors.js'
+import { codeOf, isSkeinError, SkeinError } from '../base/errors.js'
 import type { Random } from '../base/random.js'
 import { systemClock } from '../base/system.js'
 import { releaseLevel } from '../base/version.js'
@@ -129,7 +129,7 @@ async function namesIn(dir: string): Promise<readonly string[]> {
   try {
     return (await readdir(dir)).filter((name) => !notOurs.has(name)).sort()
   } catch (error) {
-    if (isError(error) && 'code' in error && error.code === 'ENOENT') return []
+    if (codeOf(error) === 'ENOENT') return []
     throw unusable({ path: dir }, error)
   }
 }

@@ -1,9 +1,11 @@
 /** Turns the decisions about a service's slots into changes to their tasks. Pure. */
+
+import { earlier } from '../base/clock.js'
 import { isTerminal, type Task, wasDisplaced } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { fencedUntilMs, type Silence } from './fencing.js'
 import { delayAfterQuarantineMs, isQuarantined } from './node-death.js'
-import { earlier, TaskChanges } from './plan.js'
+import { TaskChanges } from './plan.js'
 import { startsAtMs } from './restart.js'
 import type { Course } from './rollout/course.js'
 import type { Moves } from './rollout/exchange.js'

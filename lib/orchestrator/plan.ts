@@ -1,5 +1,6 @@
 /** The result types of planners, and helpers that build compact operations. */
 
+import { earlier } from '../base/clock.js'
 import { isTerminal, type Task } from '../model/task.js'
 import type { Op } from '../store/command.js'
 import type { View } from '../store/view.js'
@@ -56,12 +57,6 @@ export function* leftoversOf(view: View): Generator<readonly Task[], void> {
     }
   }
   yield tasks
-}
-
-/** The earlier of two times, where undefined means never. */
-export function earlier(a: number | undefined, b: number | undefined): number | undefined {
-  if (a === undefined || b === undefined) return a ?? b
-  return Math.min(a, b)
 }
 
 /**

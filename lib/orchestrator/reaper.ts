@@ -2,13 +2,15 @@
  * Deletes old tasks: ended tasks with desired state `remove`, and each slot's history beyond the limit. Tasks that the restart
  * policy still counts are kept. Source: SwarmKit's task reaper and its 24-hour orphan rule.
  */
+
+import { earlier } from '../base/clock.js'
 import { defaultClusterSettings } from '../model/cluster.js'
 import type { ResolvedServiceSpec } from '../model/service.js'
 import { isTerminal, settledMs, type Task } from '../model/task.js'
 import { speaksAgainstNode } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
 import { fencedInMs, noSilence, type Silence } from './fencing.js'
-import { earlier, inSteps, leftoversOf, nothing, type PlanStep } from './plan.js'
+import { inSteps, leftoversOf, nothing, type PlanStep } from './plan.js'
 import { countsAsAttempt } from './restart.js'
 import { type Slot, slotAt, slotsOf } from './slots.js'
 import { isMeantToRun, isOver } from './task-facts.js'

@@ -4,6 +4,7 @@
  * Source: SwarmKit's replicated orchestrator.
  */
 
+import { earlier } from '../base/clock.js'
 import { openCanaryOf } from '../model/canary.js'
 import { levelOf } from '../model/level.js'
 import { isUnderWay } from '../model/rollout.js'
@@ -17,7 +18,7 @@ import { SlotFiller } from './fill.js'
 import { gateOf } from './gate.js'
 import { planJob } from './jobs/plan-job.js'
 import { type Layout, layoutOf } from './layout.js'
-import { earlier, inSteps, leftoversOf, type PlanStep } from './plan.js'
+import { inSteps, leftoversOf, type PlanStep } from './plan.js'
 import { canariesOf } from './rollout/canary-tasks.js'
 import { canaryVerdict, type Traffic, type TrafficOf } from './rollout/canary-verdict.js'
 import type { Course } from './rollout/course.js'

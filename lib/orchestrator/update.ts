@@ -4,13 +4,14 @@
  * run. Slots that find no node within `searchMs` of losing theirs do not block the update. The first replacements are monitored
  * before more follow. Slots that are not running are replaced at once. Progress is derived from the tasks alone.
  */
+
+import { earlier } from '../base/clock.js'
 import { meetsConstraints } from '../model/constraints.js'
 import type { Node } from '../model/node.js'
 import type { ResolvedServiceSpec, Service } from '../model/service.js'
 import { isTerminal, type Task } from '../model/task.js'
 import { breaks, hasRoomFor, hasRoomInPlaceOf, isHomeless, type Rule, rulesForStaying } from '../scheduler/index.js'
 import type { View } from '../store/view.js'
-import { earlier } from './plan.js'
 import { isSameProgram } from './program.js'
 import type { Occupancy, Slot } from './slots.js'
 import { endedByItself, type Placed } from './task-facts.js'

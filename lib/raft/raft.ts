@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.js'
-import { SkeinError } from '../base/errors.js'
+import { SkeinError, unexpectedOption } from '../base/errors.js'
 import type { Random } from '../base/random.js'
 import { systemClock, systemRandom } from '../base/system.js'
 import {
@@ -20,6 +20,7 @@ import {
   type RaftRunnerStatus,
   type WaitOptions,
 } from './runner/index.js'
+import { notLeader } from './runner/requests/refusals.js'
 import { encodeRequest, type StateMachine, TypedMachine } from './typed-machine.js'
 
 type Inherited = Omit<RaftRunnerOptions, 'bootstrap' | 'stateMachine' | 'clock' | 'random'>
@@ -107,7 +108,7 @@ export class Raft<C, R> implements AsyncDisposable {
    */
   static async open<C, R>(options: RaftPeerOptions<C, R>): Promise<Raft<C, R>> {
     const { id, stateMachine, bootstrap, autopilot, clock = systemClock, random = systemRandom } = options
-    if (!isRaftId(id)) throw invalid('id', id, 'a whole number from 1 to 281474976710655')
+    if (!isRaftId(id)) throw unexpectedOption('id', id, 'a whole number from 1 to 281474976710655')
     refuseUnlessMachine(stateMachine)
     if (autopilot !== undefined) resolveAutopilotOptions(autopilot, electionMsOf(options)) // validate before opening files
     const machine = new TypedMachine(stateMachine)
@@ -173,7 +174,7 @@ export class Raft<C, R> implements AsyncDisposable {
    * @see Ongaro 2014 §6.3
    */
   async apply(command: C, o: ApplyOptions = {}): Promise<R> {
-    if (o.requestId !== undefined && typeof o.requestId !== 'string') throw invalid('requestId', o.requestId, 'a text')
+    if (o.requestId !== undefined && typeof o.requestId !== 'string') throw unexpectedOption('requestId', o.requestId, 'a text')
     return await this.#runner.propose<R>(encodeRequest(this.#machine.codec.encode(command), o.requestId), o)
   }
 
@@ -186,7 +187,7 @@ export class Raft<C, R> implements AsyncDisposable {
    */
   async read<T>(look: () => T, { consistency = 'linearizable', ...wait }: ReadOptions = {}): Promise<T> {
     if (consistency !== 'linearizable' && consistency !== 'lease' && consistency !== 'stale') {
-      throw invalid('consistency', consistency, 'linearizable, lease or stale')
+      throw unexpectedOption('consistency', consistency, 'linearizable, lease or stale')
     }
     if (consistency === 'lease') return await this.#runner.readByLease(look, wait)
     if (consistency === 'linearizable') await this.#runner.read(wait)
@@ -209,7 +210,10 @@ export class Raft<C, R> implements AsyncDisposable {
     const term = this.#leadingTerm()
     await this.#runner.read(o)
     // A leader that steps down never leads again in that term, so an unchanged term proves continuous leadership.
-    if (this.#leadingTerm() !== term) throw notLeader(this.#runner.status())
+    if (this.#leadingTerm() !== term) {
+      const { id, leader } = this.#runner.status()
+      throw notLeader({ id, lead: leader })
+    }
   }
 
   /**
@@ -290,7 +294,7 @@ export class Raft<C, R> implements AsyncDisposable {
   }
 
   async #change(act: MemberAct, id: RaftId, o: WaitOptions | undefined): Promise<ConfState> {
-    if (!isRaftId(id)) throw invalid('id', id, 'a raft id from 1 to 2^48 - 1')
+    if (!isRaftId(id)) throw unexpectedOption('id', id, 'a raft id from 1 to 2^48 - 1')
     // Ensure that a majority is reachable and that this peer's view of current and former members is up to date.
     await this.verifyLeader(o)
     if (act.startsWith('add') && this.#gone.has(id)) throw removed(id)
@@ -337,7 +341,7 @@ export class Raft<C, R> implements AsyncDisposable {
 
   #leadingTerm(): number {
     const status = this.#runner.status()
-    if (status.role !== 'leader') throw notLeader(status)
+    if (status.role !== 'leader') throw notLeader({ id: status.id, lead: status.leader })
     return status.term
   }
 }
@@ -361,7 +365,7 @@ function refuseUnlessMachine(machine: unknown): void {
   const { encode, decode } = fieldsOf(codec)
   const wanted = { apply, snapshot, restore, 'codec.encode': encode, 'codec.decode': decode }
   const missing = Object.entries(wanted).find(([, value]) => typeof value !== 'function')
-  if (missing !== undefined) throw invalid('stateMachine', machine, `an object with a function ${missing[0]}`)
+  if (missing !== undefined) throw unexpectedOption('stateMachine', machine, `an object with a function ${missing[0]}`)
 }
 
 function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
@@ -371,16 +375,6 @@ function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
 function firstVoters(id: RaftId, ids: readonly RaftId[]): ConfState {
   const isList = Array.isArray(ids) && ids.every(isRaftId) && new Set(ids).size === ids.length
   if (!isList || !ids.includes(id))
-    throw invalid('bootstrap', ids, `a list of raft ids, each once, with this peer's id ${id} in it`)
+    throw unexpectedOption('bootstrap', ids, `a list of raft ids, each once, with this peer's id ${id} in it`)
   return { voters: ids, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
-}
-
-function notLeader({ id, leader }: RaftRunnerStatus): SkeinError<'ERR_SKEIN_NOT_LEADER'> {
-  const known = leader === 0 || leader === id ? undefined : String(leader)
-  const words = known === undefined ? 'no leader is known' : `raft id ${known} leads`
-  return new SkeinError('ERR_SKEIN_NOT_LEADER', `this peer does not lead: ${words}`, { leader: known })
-}
-
-function invalid(option: string, got: unknown, expected: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${String(got)}`, { option, got })
 }

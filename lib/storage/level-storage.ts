@@ -2,7 +2,7 @@ import { constants } from 'node:fs'
 import { access, mkdir, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { ClassicLevel } from 'classic-level'
-import { isError, isSkeinError, messageOf, SkeinError } from '../base/errors.js'
+import { codeOf, isError, isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { diskFull } from './disk-full.js'
 import { emptiedKey } from './emptied.js'
 import type { BatchOptions, Entry, Range, Storage, Write } from './storage.js'
@@ -230,8 +230,4 @@ function corrupt(dir: string, cause: unknown): SkeinError {
     { file: dir },
     { cause },
   )
-}
-
-function codeOf(error: unknown): unknown {
-  return isError(error) && 'code' in error ? error.code : undefined
 }

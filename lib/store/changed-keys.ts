@@ -1,7 +1,6 @@
-import { isDeepStrictEqual } from 'node:util'
+import { differingKeys } from '../model/spec-settings.js'
 
 /** The names of the fields that differ, for the detail of an event. */
 export function changedKeys<T extends object>(was: T, now: T): readonly string[] {
-  const keys = Object.keys({ ...was, ...now }) as (keyof T & string)[]
-  return keys.filter((key) => !isDeepStrictEqual(was[key], now[key])).sort()
+  return differingKeys(was, now).toSorted()
 }

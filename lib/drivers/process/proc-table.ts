@@ -1,6 +1,6 @@
 import { readFileSync, readFile as readFileThen } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
-import { isError } from '../../base/errors.js'
+import { codeOf } from '../../base/errors.js'
 import { real } from '../../base/timers.js'
 
 /**
@@ -104,7 +104,7 @@ async function pids(): Promise<number[]> {
 }
 
 function isNoSuchProcess(error: unknown): boolean {
-  return isError(error) && 'code' in error && error.code === 'ESRCH'
+  return codeOf(error) === 'ESRCH'
 }
 
 /** A zombie or dead process holds no resources except its pid. */

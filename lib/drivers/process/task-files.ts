@@ -3,7 +3,7 @@ import { accessSync, constants, lstatSync, mkdirSync, rmSync, statfsSync, writeF
 import { readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { isError, messageOf } from '../../base/errors.js'
+import { codeOf, isError, messageOf } from '../../base/errors.js'
 import type { Assigned } from '../driver.js'
 import { isForsaken, LifeSign, seesProcessesOf } from './life-sign.js'
 
@@ -131,7 +131,7 @@ function makePrivate(dir: string): boolean {
 }
 
 function isReadOnly(error: unknown): boolean {
-  return isError(error) && 'code' in error && error.code === 'EROFS'
+  return codeOf(error) === 'EROFS'
 }
 
 function isOurs(dir: string): boolean {

@@ -1,6 +1,7 @@
 import { pick } from '../../base/random.js'
 import type { Message } from '../actions.js'
 import { addressedTo, type Director, type Scenario } from '../director.js'
+import { loyalTimeouts } from '../reactions.js'
 import { keepDelivering, refuseNewerCandidate } from './reactions.js'
 
 /** With a no-op, Figure 8 needs more old entries than one message carries. The largest backlog exceeds common limits. */
@@ -50,7 +51,7 @@ export const replicationScenarios: readonly Scenario[] = [
       d.install(a)
       d.commit(a, d.allBut(a), d.some(0, 2))
       // A pre-vote would stop the candidate after the commit. So the last rounds let it pass its pre-vote before.
-      if (d.round >= 10) for (const voter of voters) d.wait(voter, 2 * d.world.options.timeoutMs)
+      if (d.round >= 10) for (const voter of voters) d.wait(voter, loyalTimeouts * d.world.options.timeoutMs)
       const early = d.round >= 8 ? addressedTo(d.campaign(b), voters) : []
       d.commit(a, voters)
       d.sound(a)

@@ -1,11 +1,13 @@
 /** Plans the tasks of a job's current run: at most `parallel` slots at once, each until it succeeds or runs out of attempts. Pure. */
+
+import { earlier } from '../../base/clock.js'
 import type { Service } from '../../model/service.js'
 import type { Task } from '../../model/task.js'
 import type { View } from '../../store/view.js'
 import { fencedUntilMs, type Silence } from '../fencing.js'
 import { startAfterQuarantine } from '../fill.js'
 import { gateOf } from '../gate.js'
-import { earlier, inSteps, nothing, type PlanStep, TaskChanges } from '../plan.js'
+import { inSteps, nothing, type PlanStep, TaskChanges } from '../plan.js'
 import { startsAtMs } from '../restart.js'
 import { isAway, isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
 import type { Place } from '../update.js'

@@ -3,13 +3,14 @@
  * on. The first failed move ends the rebalance, and its task stays where it is. Pure.
  */
 
+import { earlier } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { type RebalancePlan, type RebalanceRecord, underWay } from '../../model/rebalance.js'
 import type { ResolvedServiceSpec, Service } from '../../model/service.js'
 import { Mover } from '../../scheduler/index.js'
 import type { Op } from '../../store/command.js'
 import type { View } from '../../store/view.js'
-import { earlier, nothing, type PlanStep } from '../plan.js'
+import { nothing, type PlanStep } from '../plan.js'
 import { Standings } from '../stops/standing.js'
 import { obstacleOf, paceOf } from './obstacles.js'
 import { settleMs, unsettledNodes } from './settling.js'

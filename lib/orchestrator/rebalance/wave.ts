@@ -1,10 +1,11 @@
 /** Reads what has become of the moves of a wave. The service's own planner carries them out, as exchanges. Pure. */
+
+import { earlier } from '../../base/clock.js'
 import { isFailing } from '../../model/health.js'
 import type { RebalanceRecord } from '../../model/rebalance.js'
 import { isTerminal, type Task } from '../../model/task.js'
 import { nodeIsLost } from '../../scheduler/index.js'
 import type { View } from '../../store/view.js'
-import { earlier } from '../plan.js'
 import { silentPreparingMs } from '../rollout/failure.js'
 import { type Policy, timeToHealthMs } from '../rollout/policy.js'
 import { isMeantToRun, isServing, nodeIsGone } from '../task-facts.js'

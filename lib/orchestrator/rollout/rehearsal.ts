@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
+import { earlier } from '../../base/clock.js'
 import { digestsOfFiles } from '../../model/blob.js'
 import { openCanaryOf } from '../../model/canary.js'
 import { changedFields } from '../../model/changed-fields.js'
@@ -26,7 +27,6 @@ import { refusalOf } from '../../store/store.js'
 import { Tables } from '../../store/tables.js'
 import { chunksOf } from '../chunks.js'
 import { newDeploy } from '../new-try.js'
-import { earlier } from '../plan.js'
 import { planService } from '../replicated.js'
 import { isMeantToRun, nodeIsGone } from '../task-facts.js'
 import { arrivalOps, arrivalsOf } from './arrivals.js'

@@ -1,12 +1,12 @@
 /** Sorts the slots of a service by what a rollout or a drain has to do with them, and counts them. Pure. */
 
+import { earlier } from '../../base/clock.js'
 import { isFailing, isUnready } from '../../model/health.js'
 import { isUnderWay, type Rollout, trialFromMs } from '../../model/rollout.js'
 import { isTerminal, type Task } from '../../model/task.js'
 import { waitsForData } from '../../model/volume.js'
 import { isHomeless } from '../../scheduler/index.js'
 import { transferHolding } from '../../store/nouns/transfer/queries.js'
-import { earlier } from '../plan.js'
 import { startsAtMs } from '../restart.js'
 import type { Slot } from '../slots.js'
 import { isMeantToRun, isServing, mustLeave } from '../task-facts.js'

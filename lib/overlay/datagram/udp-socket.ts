@@ -3,7 +3,7 @@ import dns from 'node:dns'
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { isIP } from 'node:net'
-import { isError, SkeinError } from '../../base/errors.js'
+import { codeOf, SkeinError } from '../../base/errors.js'
 import { formatHostPort, type HostPort, parseHostPort } from '../../base/host-port.js'
 import { foreignZone, parseListen } from '../transport/index.js'
 import type { DatagramReader, DatagramSocket } from './datagram-socket.js'
@@ -125,7 +125,7 @@ function plain(host: string): string {
 }
 
 function bindError(address: string, cause: unknown): SkeinError {
-  const code = isError(cause) && 'code' in cause ? cause.code : undefined
+  const code = codeOf(cause)
   if (code === 'EADDRINUSE')
     return new SkeinError('ERR_SKEIN_PORT_IN_USE', `UDP ${address} is taken by another process`, { address }, { cause })
   const words = `listen: cannot receive datagrams on ${address} (${String(code)}); give an address of this machine`

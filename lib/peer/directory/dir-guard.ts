@@ -1,7 +1,7 @@
 import type { Stats } from 'node:fs'
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
-import { isError, SkeinError } from '../../base/errors.js'
+import { codeOf, SkeinError } from '../../base/errors.js'
 
 const lookMs = 2_000
 
@@ -37,7 +37,7 @@ export class DirGuard {
       if (dev === this.#own.dev && ino === this.#own.ino) return
     } catch (error) {
       // Other errors are transient, or are reported by the code that reads and writes the files.
-      if (!(isError(error) && 'code' in error && error.code === 'ENOENT')) return
+      if (codeOf(error) !== 'ENOENT') return
       isGone = true
     }
     const what = isGone ? 'was removed' : 'was replaced by another'

@@ -1,7 +1,7 @@
 /** Saves the member list for the next start. */
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
-import { isError, messageOf } from '../../base/errors.js'
+import { codeOf, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { type MemberSnapshot, readSnapshot, type SwimEvent } from '../../overlay/swim/index.js'
 import { decode, encode } from '../../wire/index.js'
@@ -102,7 +102,7 @@ export async function keptMembers(file: string, logger: Logger): Promise<MemberS
   try {
     return readSnapshot(decode(await readFile(file), snapshotBytesMax))
   } catch (error) {
-    const isMissing = isError(error) && 'code' in error && error.code === 'ENOENT'
+    const isMissing = codeOf(error) === 'ENOENT'
     if (!isMissing)
       logger.warn({ file, error: messageOf(error) }, 'the kept members are unreadable; the managers will resend them')
     return undefined

@@ -1,4 +1,4 @@
-import { SkeinError } from '../../base/errors.js'
+import { unexpectedOption } from '../../base/errors.js'
 import type { Filled } from '../../base/filled.js'
 
 /** How many voters the leader maintains, and when it counts a member as stable or dead. */
@@ -22,7 +22,8 @@ const weekMs = 7 * 24 * 3_600_000
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION naming the option */
 export function resolveAutopilotOptions(options: AutopilotOptions, electionMs: number): ResolvedAutopilotOptions {
-  if (typeof options !== 'object' || options === null) throw invalid('autopilot', options, 'an object with at least voters')
+  if (typeof options !== 'object' || options === null)
+    throw unexpectedOption('autopilot', options, 'an object with at least voters')
   const { voters, stableMs = 10_000, deadMs = Math.max(60_000, 2 * electionMs), lagEntriesMax = 1_000 } = options
   whole('voters', voters, 1, 15)
   whole('stableMs', stableMs, 0, 3_600_000)
@@ -33,9 +34,5 @@ export function resolveAutopilotOptions(options: AutopilotOptions, electionMs: n
 
 function whole(name: keyof AutopilotOptions, got: unknown, from: number, to: number): void {
   if (typeof got === 'number' && Number.isSafeInteger(got) && got >= from && got <= to) return
-  throw invalid(`autopilot.${name}`, got, `a whole number from ${from} to ${to}`)
-}
-
-function invalid(option: string, got: unknown, expected: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${String(got)}`, { option, got })
+  throw unexpectedOption(`autopilot.${name}`, got, `a whole number from ${from} to ${to}`)
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.js'
-import { SkeinError } from '../../base/errors.js'
+import { unexpectedOption } from '../../base/errors.js'
 import { type Filled, withoutUndefined } from '../../base/filled.js'
 import type { Random } from '../../base/random.js'
 import type { ConfState, RaftId } from '../core/index.js'
@@ -108,12 +108,14 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
   whole(resolved, 'maxUncommittedBytes', 1, 2 ** 40)
   whole(resolved, 'maxPendingReads', 1, 1e7)
   whole(resolved, 'segmentBytes', 1, 2 ** 40)
-  if (typeof resolved.leaseReads !== 'boolean') throw invalid('leaseReads', resolved.leaseReads, 'true or false')
+  if (typeof resolved.leaseReads !== 'boolean') throw unexpectedOption('leaseReads', resolved.leaseReads, 'true or false')
   if (typeof resolved.clusterId !== 'string' || !/^[\w-]{1,19}$/.test(resolved.clusterId)) {
-    throw invalid('clusterId', resolved.clusterId, '1 to 19 characters of [0-9A-Za-z_-]')
+    throw unexpectedOption('clusterId', resolved.clusterId, '1 to 19 characters of [0-9A-Za-z_-]')
   }
-  if (typeof resolved.dir !== 'string' || resolved.dir === '') throw invalid('dir', resolved.dir, 'the path of a directory')
-  if (typeof resolved.random !== 'function') throw invalid('random', resolved.random, 'a function giving numbers in [0, 1)')
+  if (typeof resolved.dir !== 'string' || resolved.dir === '')
+    throw unexpectedOption('dir', resolved.dir, 'the path of a directory')
+  if (typeof resolved.random !== 'function')
+    throw unexpectedOption('random', resolved.random, 'a function giving numbers in [0, 1)')
   for (const [name, methods] of Object.entries(parts)) part(resolved, name as keyof typeof parts, methods)
   return Object.freeze(resolved)
 }
@@ -130,16 +132,12 @@ function part(options: object, name: keyof typeof parts, methods: readonly strin
   const got = (options as Readonly<Record<string, unknown>>)[name]
   const has = typeof got === 'object' && got !== null ? (got as Readonly<Record<string, unknown>>) : {}
   const missing = methods.find((method) => typeof has[method] !== 'function')
-  if (missing !== undefined) throw invalid(name, got, `an object with a function ${missing}`)
+  if (missing !== undefined) throw unexpectedOption(name, got, `an object with a function ${missing}`)
 }
 
 /** An option given as undefined is an option not given. */
 function whole(options: object, name: keyof RaftRunnerOptions, from: number, to: number): void {
   const got: unknown = (options as Readonly<Record<string, unknown>>)[name]
   if (typeof got === 'number' && Number.isSafeInteger(got) && got >= from && got <= to) return
-  throw invalid(name, got, `a whole number from ${from} to ${to}`)
-}
-
-function invalid(option: keyof RaftRunnerOptions, got: unknown, expected: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${String(got)}`, { option, got })
+  throw unexpectedOption(name, got, `a whole number from ${from} to ${to}`)
 }

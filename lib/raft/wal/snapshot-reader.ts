@@ -1,5 +1,5 @@
 /** Reads a snapshot file sequentially, verifying the checksum chain before returning any data. */
-import { isError, isSkeinError, messageOf, type SkeinError } from '../../base/errors.js'
+import { codeOf, isSkeinError, messageOf, type SkeinError } from '../../base/errors.js'
 import { decodeSnapshotMeta, type SnapshotMeta } from './batch.js'
 import type { WalFile, WalFiles } from './files.js'
 import { claimedBytes, paddedBytes, recordHeaderBytes, type WalRecord, wholeRecord } from './record.js'
@@ -72,7 +72,7 @@ export class SnapshotReader {
       const file = await files.open(path)
       return new SnapshotReader(path, file, id, await file.size())
     } catch (error) {
-      if (isError(error) && 'code' in error && error.code === 'ENOENT') {
+      if (codeOf(error) === 'ENOENT') {
         throw corrupt(path, undefined, 'the snapshot that the log refers to is missing')
       }
       throw storageFailure(path, error, consequence)

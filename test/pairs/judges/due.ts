@@ -2,6 +2,7 @@
 import type { Problem } from '../../../lib/contract/problems.js'
 import type { Service } from '../../../lib/contract/service-state.js'
 import { nextCronMs } from '../../../lib/model/cron.js'
+import { isFinalPhase } from '../../../lib/model/transfer.js'
 import { isRolling } from '../world/operator.js'
 import { requestsPerReplica } from '../world/shapes.js'
 import type { World } from '../world/world.js'
@@ -67,7 +68,7 @@ export class DueJudge {
   /** A copy waits for restores. Two in a row outlast `lateMs`, which then begins again. skein lists the copy only after 30 s. */
   async #isRestoring(): Promise<boolean> {
     const { items } = await this.#world.cluster.volumes.transfers()
-    return items.some(({ kind, phase }) => kind === 'restore' && !['done', 'failed', 'cancelled'].includes(phase))
+    return items.some(({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase))
   }
 
   async #expectProblem(duty: Duty): Promise<void> {

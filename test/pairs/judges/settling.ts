@@ -1,5 +1,6 @@
 /** Everything settles, or says what it waits for. */
 import type { Service } from '../../../lib/contract/service-state.js'
+import { isFinalPhase } from '../../../lib/model/transfer.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import type { World } from '../world/world.js'
 
@@ -49,6 +50,6 @@ function unrestOf(world: World, { rollout, rebalance, desired, running, ready = 
 
 async function openTransfer({ setting, cluster }: World): Promise<string | undefined> {
   if (setting.shape !== 'named-volume') return undefined
-  const open = (await cluster.volumes.transfers()).items.find(({ phase }) => !['done', 'failed', 'cancelled'].includes(phase))
+  const open = (await cluster.volumes.transfers()).items.find(({ phase }) => !isFinalPhase(phase))
   return open && `a ${open.kind} stays ${open.phase} (${open.reason})`
 }

@@ -51,7 +51,7 @@ export function confChangeRefused(why: string): SkeinError<'ERR_SKEIN_CONF_CHANG
   return new SkeinError('ERR_SKEIN_CONF_CHANGE', `the change of members was refused: ${why}`, { what: why })
 }
 
-export function notLeader({ id, lead }: BasicStatus): SkeinError<'ERR_SKEIN_NOT_LEADER'> {
+export function notLeader({ id, lead }: Pick<BasicStatus, 'id' | 'lead'>): SkeinError<'ERR_SKEIN_NOT_LEADER'> {
   const leader = lead === 0 || lead === id ? undefined : String(lead)
   const words = leader === undefined ? 'no leader is known' : `raft id ${leader} leads`
   return new SkeinError('ERR_SKEIN_NOT_LEADER', `this peer does not lead: ${words}`, { leader })
