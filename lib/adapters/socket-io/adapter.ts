@@ -14,7 +14,7 @@ import {
 import { pause, settlesWithin } from '../../base/pause.js'
 import { systemClock } from '../../base/system.js'
 import { real } from '../../base/timers.js'
-import type { Channel, Listener } from './channel.js'
+import type { Listener, TopicChannel } from './channel.js'
 import { encodeMessage } from './codec.js'
 
 type Acknowledge = (error: unknown, answers: readonly unknown[]) => void
@@ -33,13 +33,13 @@ const ignore = (): void => undefined
 export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listener {
   /** Begins with the channel's id, which tells other servers where to answer. */
   protected override readonly uid: string
-  readonly #channel: Channel
+  readonly #channel: TopicChannel
   /** Set while the other servers are still being counted. */
   #greeting: Promise<void> | undefined
   #isStarted = false
   #isClosed = false
 
-  constructor(namespace: unknown, channel: Channel, options: ClusterAdapterOptions) {
+  constructor(namespace: unknown, channel: TopicChannel, options: ClusterAdapterOptions) {
     super(namespace, options)
     this.uid = `${channel.id}/${nanoid(8)}`
     this.#channel = channel

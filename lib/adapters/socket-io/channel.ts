@@ -22,7 +22,7 @@ export interface ChannelSettings {
   readonly onError: (error: Error) => void
 }
 
-export class Channel {
+export class TopicChannel {
   readonly id = nanoid()
   readonly #topics: Topics
   readonly #settings: ChannelSettings

@@ -19,7 +19,7 @@ type Message =
 /** A burst travels in several messages, so the other side can begin while this side still sends. */
 const batchMax = 256
 
-export class Channel<Own, Other extends Methods<Other>> {
+export class CallChannel<Own, Other extends Methods<Other>> {
   readonly #port: MessagePort
   readonly #methods: Record<string, (argument: unknown, signal?: AbortSignal) => unknown> = {}
   readonly #asked = new Map<number, Deferred<unknown>>()

@@ -9,7 +9,7 @@ import { type ApiWorld, worldIn } from '../../client/namespace-apis.js'
 import { openLease } from '../../coordination/renewer.js'
 import { leaseLost, type Upkeep } from '../../coordination/upkeep.js'
 import { deathGraceMs } from '../../model/lease.js'
-import { type Argument, Channel } from './channel.js'
+import { type Argument, CallChannel } from './channel.js'
 import { watchHangs } from './hang-watch.js'
 import { Outbox } from './outbox.js'
 import { type AppCalls, cell, type ThreadCalls, type ThreadData, type Urgent } from './protocol.js'
@@ -19,7 +19,7 @@ import { pack, packError } from './values.js'
 const aheadMax = { items: 256, bytes: 1024 * 1024 }
 
 export class Host {
-  readonly channel: Channel<ThreadCalls, AppCalls>
+  readonly channel: CallChannel<ThreadCalls, AppCalls>
   readonly outbox = new Outbox((notices) => this.channel.tell('notices', notices))
   readonly leases = new Map<number, Upkeep>()
   readonly logger: Logger
@@ -34,7 +34,7 @@ export class Host {
 
   constructor(data: ThreadData) {
     this.#data = data
-    this.channel = new Channel(data.ports.calls)
+    this.channel = new CallChannel(data.ports.calls)
     const to = (level: keyof Logger) => (fields: object, words: string) => this.outbox.push({ type: 'log', level, fields, words })
     this.logger = data.hasLogger
       ? { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }

@@ -7,7 +7,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { systemClock } from '../../base/system.js'
 import { deathGraceMs } from '../../model/lease.js'
-import { type Answer, type Argument, Channel } from './channel.js'
+import { type Answer, type Argument, CallChannel } from './channel.js'
 import { type AppCalls, cell, type Notice, type Ports, type ThreadCalls, type Urgent } from './protocol.js'
 import { spawn, threadDied } from './spawn.js'
 import { pack, unpack } from './values.js'
@@ -18,7 +18,7 @@ export const answerMsMax = 10_000
 const sliceMs = 20
 
 export class Thread {
-  readonly channel: Channel<AppCalls, ThreadCalls>
+  readonly channel: CallChannel<AppCalls, ThreadCalls>
   readonly logger: Logger
   readonly cells = new Int32Array(new SharedArrayBuffer(4 * Object.keys(cell).length))
   /** The receivers of urgent messages, by the numbers of `nextId`. */
@@ -41,7 +41,7 @@ export class Thread {
     this.logger = logger
     this.#worker = worker
     this.#ports = ports
-    this.channel = new Channel(ports.calls)
+    this.channel = new CallChannel(ports.calls)
     this.channel.serve({ ping: () => undefined, notices: (notices) => this.#takeNotices(notices) })
     setMaxListeners(0, this.ended)
     const endTurns = systemClock.every(o.hangMs / 60, () => Atomics.add(this.cells, cell.turns, 1))

@@ -6,7 +6,7 @@ import { deferred } from '../../../lib/base/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { callClockOver } from '../../../lib/peer/thread/call-clock.js'
-import { Channel } from '../../../lib/peer/thread/channel.js'
+import { CallChannel } from '../../../lib/peer/thread/channel.js'
 import { watchHangs } from '../../../lib/peer/thread/hang-watch.js'
 import { Host } from '../../../lib/peer/thread/host.js'
 import { HostedPeer } from '../../../lib/peer/thread/hosted-peer.js'
@@ -131,7 +131,7 @@ t.test('the event loop turns between messages, also if the next is always there'
   t.teardown(() => port1.close())
   const [done, order] = [deferred(), [] as string[]]
   const send = (): void => port2.postMessage([['call', 1, undefined, 'work', 'none']])
-  new Channel<{ work(): void }, object>(port1).serve({
+  new CallChannel<{ work(): void }, object>(port1).serve({
     work() {
       if (order.push('work') > 4) return done.resolve()
       setImmediate(() => order.push('turn'))
@@ -148,7 +148,7 @@ t.test('a stream runs only so far ahead of its reader, keeps its order, and ends
   t.teardown(() => port1.close())
   let lastId = 0
   const host = new Host({ ports: { calls: port2 } } as never)
-  const caller = new RemoteCaller({ channel: new Channel(port1), nextId: () => ++lastId } as never)
+  const caller = new RemoteCaller({ channel: new CallChannel(port1), nextId: () => ++lastId } as never)
   for (const [size, aheadMax] of [
     [1, 256],
     [300_000, 4],
