@@ -1,7 +1,7 @@
 /** The network of all virtual peers in this process. Each message takes a millisecond. */
-import { MemoryDatagrams } from '../../lib/overlay/datagram/index.js'
 import { Switchboard } from '../../lib/overlay/transport/index.js'
 import type { PeerNetwork } from '../../lib/peer/types.js'
+import { MemoryDatagrams } from '../overlay/datagram/memory-datagrams.js'
 import { clock } from './clock.js'
 
 const switchboard = new Switchboard(clock)

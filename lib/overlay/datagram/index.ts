@@ -7,6 +7,5 @@
  */
 export { DatagramLane, type DatagramLaneOptions, type Packet } from './datagram-lane.js'
 export type { DatagramSocket } from './datagram-socket.js'
-export { MemoryDatagrams } from './memory-datagrams.js'
 export { packetMaxBytes, payloadMaxBytes, sealBytes } from './sealing.js'
 export { UdpSocket } from './udp-socket.js'

@@ -5,7 +5,6 @@ import { below, seededRandom } from '../../../lib/base/random.js'
 import { foundKeyring, type Keyring, rotateKeyring } from '../../../lib/model/keyring.js'
 import {
   DatagramLane,
-  MemoryDatagrams,
   type Packet,
   packetMaxBytes,
   payloadMaxBytes,
@@ -13,6 +12,7 @@ import {
   UdpSocket,
 } from '../../../lib/overlay/datagram/index.js'
 import { Sealing } from '../../../lib/overlay/datagram/sealing.js'
+import { MemoryDatagrams } from './memory-datagrams.js'
 
 const cluster = 'cluster00001'
 const firstRing = foundKeyring([randomBytes(32), randomBytes(32)], 0)

@@ -1,7 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
-import { MemoryDatagrams } from '../../../lib/overlay/datagram/index.js'
 import {
   type Connection,
   type ConnectionEnd,
@@ -13,6 +12,7 @@ import {
 import { ManualClock } from '../../../lib/testing/manual-clock.js'
 import { TestAuthority } from '../../../lib/testing/test-authority.js'
 import { testTransport } from '../../../lib/testing/transport-suite.js'
+import { MemoryDatagrams } from '../datagram/memory-datagrams.js'
 import { until } from './support.js'
 
 const never = new AbortController().signal

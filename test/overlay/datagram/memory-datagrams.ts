@@ -1,5 +1,5 @@
-import { SkeinError } from '../../base/errors.js'
-import type { DatagramReader, DatagramSocket } from './datagram-socket.js'
+import { SkeinError } from '../../../lib/base/errors.js'
+import type { DatagramReader, DatagramSocket } from '../../../lib/overlay/datagram/datagram-socket.js'
 
 /** What the network does with a datagram: the bytes of each copy that arrives. */
 export type Fate = (from: string, to: string, bytes: Uint8Array) => readonly Uint8Array[]
