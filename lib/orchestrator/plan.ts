@@ -1,6 +1,5 @@
 /** The result types of planners, and helpers that build compact operations. */
 
-import { earlier } from '../base/clock.js'
 import { isTerminal, type Task } from '../model/task.js'
 import type { Op } from '../store/command.js'
 import type { View } from '../store/view.js'
@@ -14,23 +13,6 @@ export interface PlanStep {
 
 /** Pure: reads the view lazily, one service or one bounded piece per step. */
 export type Planner = (view: View, nowMs: number) => Iterable<PlanStep>
-
-export interface Plan extends PlanStep {
-  /** True if planning stopped early. Apply `ops` and plan again. */
-  readonly more: boolean
-}
-
-/** Runs a planner until it finishes or `shouldYield` returns true. */
-export function runPlanner(planner: Planner, view: View, nowMs: number, shouldYield = (): boolean => false): Plan {
-  const ops: Op[] = []
-  let wakeAtMs: number | undefined
-  for (const step of planner(view, nowMs)) {
-    ops.push(...step.ops)
-    wakeAtMs = earlier(wakeAtMs, step.wakeAtMs)
-    if (shouldYield()) return { ops, wakeAtMs, more: true }
-  }
-  return { ops, wakeAtMs, more: false }
-}
 
 export const nothing: PlanStep = { ops: [], wakeAtMs: undefined }
 

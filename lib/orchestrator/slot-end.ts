@@ -1,6 +1,6 @@
 /** Explains why a slot gets no more tasks, for `converge`, `service ps` and `task why`. Pure. */
 
-import { isTerminal, type Task } from '../model/task.js'
+import type { Task } from '../model/task.js'
 import type { View } from '../store/view.js'
 import { runVersionOf } from './jobs/run.js'
 import { occupancyOf } from './slots.js'
@@ -30,9 +30,4 @@ export function slotEnd(view: View, service: string, slot: number): SlotEnd | un
 export function exhausted(view: View, service: string, slot: number): Task | undefined {
   const end = slotEnd(view, service, slot)
   return end?.kind === 'exhausted' ? end.task : undefined
-}
-
-/** True for the failing task of an exhausted slot. */
-export function isExhausted(view: View, task: Task): boolean {
-  return isTerminal(task.observed) && exhausted(view, task.service, task.slot)?.handle === task.handle
 }

@@ -11,7 +11,7 @@ export { describeReason, type PlacementReason, type PlacementReport, summaryOf }
 export { groupKeyOf, isHomeless, maySuit, nodeIsLost, type SpecReader, specReader } from './groups.js'
 export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { speaksAgainstNode } from './rank.js'
-export { obstacleFor, placementSteps, planPlacement, roomFor } from './scheduler.js'
+export { obstacleFor, placementSteps, roomFor } from './scheduler.js'
 export { awaitsNode, volumeGiverOf } from './staying.js'
 export { couldRun, hasRoomFor, hasRoomInPlaceOf } from './suitable.js'
 export { describeTurn, type Turn } from './turn.js'

@@ -24,31 +24,6 @@ import { placeStaying } from './staying.js'
 import { nothing, type PlacementStep, rowsPerStep } from './step.js'
 import { VolumePlacer } from './volumes.js'
 
-export interface PlacementOptions {
-  /** Called between steps. Returning true ends the plan early and sets `more`. */
-  readonly shouldYield?: () => boolean
-}
-
-export interface PlacementPlan {
-  readonly ops: readonly Op[]
-  /** Reports for the groups that have unplaced tasks, keyed by `groupKeyOf(task)`. */
-  readonly explanations: ReadonlyMap<string, PlacementReport>
-  /** True if planning stopped early. Apply `ops` and plan again. */
-  readonly more: boolean
-}
-
-/** Plans everything that is pending, or as much as `shouldYield` allows. */
-export function planPlacement(view: View, nowMs: number, { shouldYield = () => false }: PlacementOptions = {}): PlacementPlan {
-  const ops: Op[] = []
-  const explanations = new Map<string, PlacementReport>()
-  for (const step of placementSteps(view, nowMs)) {
-    ops.push(...step.ops)
-    if (step.report !== undefined) explanations.set(step.report.group, step.report)
-    if (shouldYield()) return { ops, explanations, more: true }
-  }
-  return { ops, explanations, more: false }
-}
-
 /**
  * Yields some read-only steps, then one step per group. Nodes and free resources are read once and then updated only with this
  * plan's assignments. The store catches nodes that were lost meanwhile, and the next plan finds room that was freed.

@@ -1,5 +1,4 @@
 import { assert } from '../base/assert.js'
-import { SkeinError } from '../base/errors.js'
 import type { Range } from './storage.js'
 
 /** One component of a key. Strings sort first, by UTF-8 bytes, then numbers by value. */
@@ -16,31 +15,6 @@ const escaped = 0xff
  */
 export function makeKey(...parts: readonly KeyPart[]): Uint8Array {
   return Buffer.concat(parts.map((part) => (typeof part === 'number' ? numberBytes(part) : textBytes(part))))
-}
-
-/** The parts of a key made by `makeKey`. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
-export function readKey(key: Uint8Array): KeyPart[] {
-  const bytes = Buffer.from(key.buffer, key.byteOffset, key.length)
-  const parts: KeyPart[] = []
-  let at = 0
-  while (at < bytes.length) {
-    const tag = bytes[at++]
-    if (tag === numberTag && at + 8 <= bytes.length) {
-      parts.push(bytes.readUInt32BE(at) * 2 ** 32 + bytes.readUInt32BE(at + 4))
-      at += 8
-    } else if (tag === textTag) {
-      const plain: number[] = []
-      for (;;) {
-        const byte = bytes[at++]
-        if (byte === undefined) throw badKey(at)
-        if (byte === end && bytes[at] !== escaped) break
-        if (byte === end) at++
-        plain.push(byte)
-      }
-      parts.push(Buffer.from(plain).toString())
-    } else throw badKey(at)
-  }
-  return parts
 }
 
 /** All keys that have these parts as a prefix. */
@@ -82,8 +56,4 @@ function textBytes(text: string): Uint8Array {
   }
   bytes.push(end)
   return Buffer.from(bytes)
-}
-
-function badKey(at: number): SkeinError {
-  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `not a key: broken at byte ${at}`, { path: `key[${at}]` })
 }

@@ -11,15 +11,15 @@ import {
   planReaping,
   planRebalances,
   planServices,
-  runPlanner,
   type Silence,
 } from '../../lib/orchestrator/index.js'
-import { planPlacement } from '../../lib/scheduler/index.js'
 import { applyCommand } from '../../lib/store/apply.js'
 import type { Op } from '../../lib/store/command.js'
 import { LeaderTime } from '../../lib/store/leader-time.js'
 import { Tables } from '../../lib/store/tables.js'
+import { planPlacement } from '../scheduler/plan-placement.js'
 import { someAccess } from '../store/access.js'
+import { runPlanner } from './run-planner.js'
 
 export interface NodeShape {
   readonly cpus?: number

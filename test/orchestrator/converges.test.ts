@@ -3,12 +3,14 @@ import fc from 'fast-check'
 import t from 'tap'
 import { meetsConstraints } from '../../lib/model/constraints.js'
 import { isTerminal, rank, type Task } from '../../lib/model/task.js'
-import { isCurrent, planEnforcement, planReaping, planServices, runPlanner } from '../../lib/orchestrator/index.js'
+import { isCurrent, planEnforcement, planReaping, planServices } from '../../lib/orchestrator/index.js'
 import { provenMs } from '../../lib/orchestrator/shrink.js'
-import { groupKeyOf, planPlacement } from '../../lib/scheduler/index.js'
+import { groupKeyOf } from '../../lib/scheduler/index.js'
 import type { Op } from '../../lib/store/command.js'
 import { brokenInvariants } from '../../lib/store/invariants.js'
+import { planPlacement } from '../scheduler/plan-placement.js'
 import { BenchCluster, type ServiceShape } from './bench-cluster.js'
+import { runPlanner } from './run-planner.js'
 
 /** A random event. Its numbers select among the existing objects. */
 type Event =

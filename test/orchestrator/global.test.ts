@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { planPlacement, summaryOf } from '../../lib/scheduler/index.js'
+import { summaryOf } from '../../lib/scheduler/index.js'
+import { planPlacement } from '../scheduler/plan-placement.js'
 import type { ServiceShape } from './bench-cluster.js'
 import { JobCluster } from './job-cluster.js'
 

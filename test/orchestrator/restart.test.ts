@@ -1,8 +1,9 @@
 import t from 'tap'
 import type { RestartPolicy } from '../../lib/model/service.js'
 import { restartedMessage, stoppedMessage, type Task, type TaskState } from '../../lib/model/task.js'
-import { exhausted, isExhausted, slotEnd } from '../../lib/orchestrator/index.js'
+import { exhausted, slotEnd } from '../../lib/orchestrator/index.js'
 import { BenchCluster } from './bench-cluster.js'
+import { isExhausted } from './is-exhausted.js'
 
 function running(
   restart: RestartPolicy = {},

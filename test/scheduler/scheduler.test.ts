@@ -2,9 +2,10 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
 import type { Task } from '../../lib/model/task.js'
-import { describeReason, groupKeyOf, type PlacementReport, planPlacement, summaryOf } from '../../lib/scheduler/index.js'
+import { describeReason, groupKeyOf, type PlacementReport, summaryOf } from '../../lib/scheduler/index.js'
 import type { Op } from '../../lib/store/command.js'
 import { BenchCluster, type ServiceShape } from '../orchestrator/bench-cluster.js'
+import { planPlacement } from './plan-placement.js'
 
 const mebibyte = 2 ** 20
 

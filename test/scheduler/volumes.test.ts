@@ -5,11 +5,12 @@ import { keptRows } from '../../lib/backup/kept-rows.js'
 import { neverStartedMessage, type Task } from '../../lib/model/task.js'
 import { dataWaitWords } from '../../lib/model/volume.js'
 import { gateOf } from '../../lib/orchestrator/index.js'
-import { planPlacement, reportKeyOf, summaryOf } from '../../lib/scheduler/index.js'
+import { reportKeyOf, summaryOf } from '../../lib/scheduler/index.js'
 import { boundVolumesOfTask } from '../../lib/store/nouns/volume/queries.js'
 import { packRow, unpackRow } from '../../lib/store/row-codec.js'
 import type { BenchCluster, ServiceShape } from '../orchestrator/bench-cluster.js'
 import { clusterOfThree, mounting as shape } from './data-cluster.js'
+import { planPlacement } from './plan-placement.js'
 
 function whyPending({ tables, nowMs }: BenchCluster, task: Task): string {
   const report = planPlacement(tables, nowMs).explanations.get(reportKeyOf(tables, task))

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { compareBytes } from '../../lib/base/bytes.js'
-import { type KeyPart, keysUnder, makeKey, prefixRange, readKey } from '../../lib/storage/index.js'
+import { type KeyPart, keysUnder, makeKey, prefixRange } from '../../lib/storage/index.js'
+import { readKey } from './read-key.js'
 
 const text = fc.string({ unit: 'grapheme-composite' })
 const number = fc.oneof(fc.nat(300), fc.maxSafeInteger().map(Math.abs))

@@ -9,9 +9,10 @@ import { emptyCatalog } from '../../../lib/model/catalog.js'
 import { keptNodeMessage } from '../../../lib/model/node.js'
 import { resolveServiceSpec } from '../../../lib/model/resolve-service.js'
 import { taskId } from '../../../lib/model/task.js'
-import { planServices, promotionOps, requestedAbort, runPlanner } from '../../../lib/orchestrator/index.js'
+import { planServices, promotionOps, requestedAbort } from '../../../lib/orchestrator/index.js'
 import { isServing } from '../../../lib/orchestrator/task-facts.js'
 import { decide } from '../../../lib/store/nouns/service/decide.js'
+import { runPlanner } from '../run-planner.js'
 import { World } from './world.js'
 
 const routes = [{ host: 'web.test' }]

@@ -20,15 +20,15 @@ import {
   planServices,
   promotionOps,
   requestedAbort,
-  runPlanner,
   type Traffic,
 } from '../../../lib/orchestrator/index.js'
 import { wholeLayoutOf } from '../../../lib/orchestrator/layout.js'
 import { planService } from '../../../lib/orchestrator/replicated.js'
 import { isMeantToRun, isServing, nodeIsGone } from '../../../lib/orchestrator/task-facts.js'
-import { planPlacement } from '../../../lib/scheduler/index.js'
 import type { Op } from '../../../lib/store/command.js'
 import { brokenInvariants } from '../../../lib/store/index.js'
+import { planPlacement } from '../../scheduler/plan-placement.js'
+import { runPlanner } from '../run-planner.js'
 import { type Loss, Managers } from './managers.js'
 import { nextReport, restoreOps, stopOps, World } from './world.js'
 

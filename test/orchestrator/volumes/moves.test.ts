@@ -4,7 +4,6 @@ import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { isTerminal, type Task } from '../../../lib/model/task.js'
 import { isActive, type Transfer } from '../../../lib/model/transfer.js'
-import { runPlanner } from '../../../lib/orchestrator/index.js'
 import { refOf } from '../../../lib/orchestrator/volumes/plan-copies.js'
 import { planTransfers } from '../../../lib/orchestrator/volumes/plan-transfers.js'
 import { targetsFor } from '../../../lib/orchestrator/volumes/targets.js'
@@ -13,6 +12,7 @@ import type { Op } from '../../../lib/store/command.js'
 import { groupOf, sourcesWithData } from '../../../lib/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, homeOf } from '../../../lib/store/nouns/volume/queries.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
+import { runPlanner } from '../run-planner.js'
 
 function play(seed: number): readonly string[] {
   const random = seededRandom(seed)

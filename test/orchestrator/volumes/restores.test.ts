@@ -8,7 +8,6 @@ import { restorePlan } from '../../../lib/manager/volumes/restore-plan.js'
 import { lackWithoutUndo, safeguarded } from '../../../lib/manager/volumes/safeguards.js'
 import { undoKeptMs, warnedMs } from '../../../lib/model/restore.js'
 import { isActive, type Spare, type Transfer } from '../../../lib/model/transfer.js'
-import { runPlanner } from '../../../lib/orchestrator/index.js'
 import { refOf } from '../../../lib/orchestrator/volumes/plan-copies.js'
 import { planTransfers } from '../../../lib/orchestrator/volumes/plan-transfers.js'
 import { roomForRestore } from '../../../lib/orchestrator/volumes/restore-room.js'
@@ -17,6 +16,7 @@ import { undoCopyOf } from '../../../lib/store/nouns/transfer/legs.js'
 import { copiesOf, sparesIn } from '../../../lib/store/nouns/transfer/queries.js'
 import { homeOf } from '../../../lib/store/nouns/volume/queries.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
+import { runPlanner } from '../run-planner.js'
 
 const mebibyte = 1024 * 1024
 const keyOf = ({ source, part, folder }: DataPlace): string => [source, part ?? folder ?? []].flat().join('/')
