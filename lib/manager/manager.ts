@@ -11,7 +11,6 @@ import { isCurrent, parkedText, slotEnd } from '../orchestrator/index.js'
 import type { RaftRunner } from '../raft/runner/index.js'
 import { describeReason, summaryOf } from '../scheduler/index.js'
 import { type Identity, openSecret, sealSecret } from '../security/index.js'
-import type { Sealed } from '../store/backup-rule.js'
 import type { Store } from '../store/index.js'
 import { ControlServer } from './control/control-server.js'
 import { writerOf } from './control/writer.js'
@@ -65,7 +64,7 @@ export class Manager<Offers extends Hooks = Hooks> {
   readonly #join: JoinServer
   readonly #mesh: Mesh
   readonly #firstElection: FirstElection
-  readonly #world: FeatureWorld
+  readonly #world: FeatureWorld & DepartureWorld
   readonly #features: CompleteFeatures<Offers>
   #founding: Founding | undefined
   /** The last term in which this manager led. */
@@ -110,8 +109,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     this.#features = featuresOf(this.#world)
     this.offers = this.#features.offers
     this.control = new ControlServer(this.#world, this.#features.handlers)
-    const open = (anchor: Sealed): Uint8Array => openSecret(anchor, options)
-    this.keyLinks = new KeyLinks({ clock, pool, control: this.control, view: () => store.view(), open })
+    this.keyLinks = new KeyLinks({ clock, pool, control: this.control, view: () => store.view(), open: this.#world.openSecret })
     const isLinked = (id: string): boolean => id === node || pool.link(id) !== undefined
     this.#join = new JoinServer({
       store,
@@ -193,9 +191,8 @@ export class Manager<Offers extends Hooks = Hooks> {
     this.control.audit.stop()
     await Promise.all(this.#features.all.map((feature) => feature.stop?.()))
     await this.#endLeadership()
-    const world = this.#departureWorld()
-    if (next === 'never') await leaveForGood(world)
-    else await giveUpVote(world, this.#hasFailed ? undefined : this.#floor())
+    if (next === 'never') await leaveForGood(this.#world)
+    else await giveUpVote(this.#world, this.#hasFailed ? undefined : this.#floor())
     this.#stopLearning()
     this.keyLinks.stop()
     this.#mesh.stop()
@@ -210,7 +207,7 @@ export class Manager<Offers extends Hooks = Hooks> {
 
   /** Transfers leadership if possible, and continues as a follower. Never rejects. */
   handOver(): Promise<void> {
-    return handOver(this.#departureWorld())
+    return handOver(this.#world)
   }
 
   /** Notifies listeners that this manager no longer leads, before another manager can take over. */
@@ -329,20 +326,19 @@ export class Manager<Offers extends Hooks = Hooks> {
 
   /** Waits for a leader that can be asked (it may be this manager); undefined when none came within `waitMs`. */
   async leaderWithin(waitMs: number, signal?: AbortSignal): Promise<string | undefined> {
-    const { clock } = this.#o
-    const endMs = clock.now() + waitMs
-    while (this.leaderNode() === undefined && clock.now() < endMs && signal?.aborted !== true) {
-      await this.waitForChange(endMs - clock.now(), signal)
-    }
+    await this.#waitUntil(() => this.leaderNode() !== undefined, waitMs, signal)
     return this.leaderNode()
   }
 
   /** Waits up to `waitMs` until workers can be served, either by this manager's keepers or by a reachable leader. */
-  async servingWithin(waitMs: number, signal?: AbortSignal): Promise<void> {
+  servingWithin(waitMs: number, signal?: AbortSignal): Promise<void> {
+    return this.#waitUntil(() => this.leading || ![undefined, this.#o.node].includes(this.leaderNode()), waitMs, signal)
+  }
+
+  async #waitUntil(isMet: () => boolean, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
     const { clock } = this.#o
     const endMs = clock.now() + waitMs
-    const isServed = (): boolean => this.leading || ![undefined, this.#o.node].includes(this.leaderNode())
-    while (!isServed() && clock.now() < endMs && signal?.aborted !== true) await this.waitForChange(endMs - clock.now(), signal)
+    while (!isMet() && clock.now() < endMs && signal?.aborted !== true) await this.waitForChange(endMs - clock.now(), signal)
   }
 
   status(): Status {
@@ -468,16 +464,13 @@ export class Manager<Offers extends Hooks = Hooks> {
     this.#changed = deferred()
   }
 
-  #departureWorld(): DepartureWorld {
-    return { ...this.#world, links: this.links }
-  }
-
-  #newWorld(): FeatureWorld {
+  #newWorld(): FeatureWorld & DepartureWorld {
     const [o, { store, raft }] = [this.#o, this]
     return {
       ...o,
       store,
       raft,
+      links: this.links,
       writer: writerOf(store),
       engines: new Engines(() => store.view(), o.clock, o.sendToEngine),
       proxies: new Proxies(() => store.view(), o.clock, o.askProxy),

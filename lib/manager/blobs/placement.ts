@@ -2,7 +2,7 @@
 
 import type { BlobReport } from '../../contract/blobs.js'
 import { blobsLevel, type StoredBlob } from '../../model/blob.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import { inNamespace } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import type { Op } from '../../store/command.js'
@@ -68,7 +68,7 @@ export function shelvesOf(view: View): readonly Node[] {
     for (const node of holders) heldBytes.set(node, (heldBytes.get(node) ?? 0) + sizeBytes)
   const rank = (node: Node): number => 2 * Number(!isDurable(node)) + Number(node.availability === 'drain')
   return [...view.nodes()]
-    .filter((node) => node.state !== 'down' && (softwareOf(node)?.level ?? blobsLevel) >= blobsLevel)
+    .filter((node) => node.state !== 'down' && nodeLevelOf(node, blobsLevel) >= blobsLevel)
     .sort((a, b) => rank(a) - rank(b) || (heldBytes.get(a.id) ?? 0) - (heldBytes.get(b.id) ?? 0))
 }
 

@@ -1,24 +1,18 @@
 /** What the leader's work on blobs needs, and the look-ups that its parts share. */
-import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import type { Logger } from '../../base/logger.js'
 import type { BlobLocation } from '../../contract/blobs.js'
 import type { Bulk } from '../../contract/peers/bulk.js'
 import { type AskShelf, shelfOf } from '../../contract/peers/shelf.js'
 import { type StoredBlob, shortDigest } from '../../model/blob.js'
-import type { Sealed } from '../../store/backup-rule.js'
 import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
+import type { ControlWorld } from '../control/world.js'
 import { liveHolders } from './placement.js'
 
-export interface BlobWorld {
-  readonly node: string
+export interface BlobWorld extends Pick<ControlWorld, 'clock' | 'logger' | 'node' | 'openSecret'> {
   readonly store: Pick<Store, 'view' | 'submit' | 'onChange' | 'onWrite' | 'time'>
-  readonly clock: Clock
-  readonly logger: Logger
   readonly bulk: Bulk
   readonly askShelf: AskShelf
-  openSecret(secret: Sealed): Uint8Array
   /** Resolves once a majority has confirmed that this manager still leads. */
   confirm(): Promise<void>
 }

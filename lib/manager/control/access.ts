@@ -10,7 +10,7 @@ import type { View } from '../../store/view.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import type { ControlWorld } from './world.js'
-import type { Writer } from './writer.js'
+import { callerName, type Writer } from './writer.js'
 
 export function accessHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof accessVerbs> {
   const view = () => world.store.view()
@@ -34,7 +34,7 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
         keyRole: role,
         fingerprint,
         anchor: anchor.id,
-        createdBy: nameOfCaller(view(), context),
+        createdBy: callerName(view(), context),
         ...inNamespace(context.namespace),
         reachesAll: role === 'admin' && context.isClusterWide === true,
         ...(expiresInMs !== undefined && { expiresAtMs: Math.ceil(world.clock.wallMs() + expiresInMs) }),
@@ -80,10 +80,6 @@ function findKey(keys: readonly KeyRecord[], ref: string): KeyRecord {
   const some = found.slice(0, 5)
   const words = `access key ${ref}: ${found.length} namespaces have one, such as ${some.map(namespaceOf).join(', ')}; name the namespace`
   throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { ...detail, candidates: some.map(({ id }) => id) })
-}
-
-function nameOfCaller(view: View, { principal: { name = '' } }: CallContext): string {
-  return view.node(name)?.name ?? name
 }
 
 function present({

@@ -1,29 +1,20 @@
 /** Makes a backup from this manager's own tables. Every manager has the full state, so the leader need not do the work. */
 
 import { backupWithCopies, type CopyPart } from '../../backup/index.js'
-import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
 import { fetchPieces } from '../../blobs/index.js'
 import type { Bulk } from '../../contract/peers/bulk.js'
 import type { StoredBlob } from '../../model/blob.js'
 import type { PassphraseKey } from '../../security/index.js'
-import type { Sealed } from '../../store/backup-rule.js'
 import { blobUses } from '../../store/nouns/blob/queries.js'
 import type { Store } from '../../store/store.js'
 import { locate } from '../blobs/world.js'
+import type { ControlWorld } from './world.js'
 
-export interface BackupWorld {
-  readonly node: string
+export interface BackupWorld extends Pick<ControlWorld, 'clock' | 'leaderWaitMs' | 'linearizable' | 'node' | 'openSecret'> {
   readonly bulk: Pick<Bulk, 'read'>
-  readonly clock: Clock
   readonly store: Pick<Store, 'view' | 'rows'>
-  /** How long to wait for a leader. */
-  readonly leaderWaitMs: number
-  /** As `ControlWorld.linearizable`. */
-  linearizable(deadlineMs: number): Promise<void>
-  /** Decrypts a secret. @throws {SkeinError} ERR_SKEIN_CORRUPT */
-  openSecret(secret: Sealed): Uint8Array
 }
 
 /**

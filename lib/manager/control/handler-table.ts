@@ -1,7 +1,6 @@
 /** The handlers of the core's verbs, collected from one file per noun. */
 
 import type { AnyVerb } from '../../contract/control.js'
-import { checkHosts } from '../engines/check-hosts.js'
 import { accessHandlers } from './access.js'
 import { auditHandlers } from './audit.js'
 import { clusterHandlers } from './cluster.js'
@@ -27,38 +26,21 @@ export type FeatureHandlers = Handlers<Exclude<AnyVerb, keyof ReturnType<typeof 
 export function coreHandlers(world: ControlWorld) {
   const { store } = world
   const view = () => store.view()
-  const { submit, once } = writerOf(store)
+  const writer = writerOf(store)
   const silence = () => world.features().offers.unrecordedSilence()
-  const servicesOver = (submit: Writer['submit']) => serviceHandlers(world, { submit, once })
+  const servicesOver = (submit: Writer['submit']) => serviceHandlers(world, { ...writer, submit })
   return {
-    ...accessHandlers(world, { submit, once }),
-    ...clusterHandlers(world, { submit, once }),
-    ...nodeHandlers({
-      clock: world.clock,
-      store,
-      facts: () => ({ ...world, isSilent: silence() }),
-      survey: world.survey,
-      checkHosts: (ref, context) => checkHosts(world, ref, context),
-      term: () => world.term(),
-      checkRemovable: (record) => world.checkRemovable(record),
-      checkDemotable: (record) => world.checkDemotable(record),
-      submit,
-      once,
-    }),
-    ...servicesOver(submit),
-    ...ensureHandler(world, submit, servicesOver),
-    ...auditHandlers(view, { submit, once }),
+    ...accessHandlers(world, writer),
+    ...clusterHandlers(world, writer),
+    ...nodeHandlers(world, writer),
+    ...servicesOver(writer.submit),
+    ...ensureHandler(world, writer.submit, servicesOver),
+    ...auditHandlers(view, writer),
     ...eventHandlers(view),
-    ...rolloutHandlers(world, { submit, once }),
+    ...rolloutHandlers(world, writer),
     ...taskHandlers(world, silence),
-    ...payloadHandlers({
-      open: (secret) => world.openSecret(secret),
-      view,
-      submit,
-      once,
-      seal: (id, data) => world.sealSecret(id, data),
-    }),
-    ...networkHandlers({ view, submit, once }),
+    ...payloadHandlers(world, writer),
+    ...networkHandlers(view, writer),
     ...singleHandlers(world),
   }
 }

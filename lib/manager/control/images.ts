@@ -5,7 +5,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { imageVerbs } from '../../contract/images.js'
 import { blobsLevel } from '../../model/blob.js'
 import { loginIdOf, loginPlaceOf, parseImage, parseRegistry, pullingWords } from '../../model/image.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import { inNamespace, type Sight, sees } from '../../model/namespace.js'
 import { newServiceSpec } from '../../model/new-spec.js'
 import type { Node } from '../../model/node.js'
@@ -67,7 +67,7 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
       const node = builderOf(engines.nodes([], undefined, owner), asked)
       const build = idFrom(requestId)
       const last = lastBuild(store.view(), namespace, settings.image)
-      const isStored = mayStore && !push && (softwareOf(node)?.level ?? 1) >= blobsLevel
+      const isStored = mayStore && !push && nodeLevelOf(node) >= blobsLevel
       const order = {
         build: scopeOf(owner) + build,
         settings,

@@ -14,13 +14,9 @@ import { idFrom } from './object-id.js'
 import { presentNetwork } from './present.js'
 import type { Writer } from './writer.js'
 
-export interface NetworkHandlersWorld extends Writer {
-  view(): View
-}
-
 type NetworkVerb = keyof typeof networkVerbs
 
-export function networkHandlers({ view, submit, once }: NetworkHandlersWorld): Handlers<NetworkVerb> {
+export function networkHandlers(view: () => View, { submit, once }: Writer): Handlers<NetworkVerb> {
   const shown = (ref: string, sight: Sight): Network => presentNetwork(view(), findNetwork(within(view(), sight), ref))
   return {
     'networks.create': async ({ name, labels, engine, note }, context) => {

@@ -1,38 +1,29 @@
 /** The verbs about nodes. */
 
 import { SkeinError } from '../../base/errors.js'
-import type { HostReport, Node, nodeVerbs } from '../../contract/nodes.js'
+import type { Node, nodeVerbs } from '../../contract/nodes.js'
 import { levelOf } from '../../model/level.js'
-import type { Node as NodeRecord } from '../../model/node.js'
 import { drainOps, refuseDrainOverBudget } from '../../orchestrator/index.js'
 import { findNode } from '../../store/index.js'
 import { checkDiallable, checkOthersLinked } from '../dials/guards.js'
-import type { Survey } from '../dials/survey.js'
+import { checkHosts } from '../engines/check-hosts.js'
 import { checkPromotable } from '../members/quorum-guard.js'
-import { type RetireWorld, retire } from '../members/retire.js'
+import { retire } from '../members/retire.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { type LiveFacts, presentNode, withOwnTasks } from './present.js'
+import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
-
-export interface NodeHandlersWorld extends RetireWorld, Writer {
-  readonly survey: Survey
-  /** Asked once for each answer. */
-  facts(): LiveFacts
-  checkHosts(ref: string | undefined, context: CallContext): Promise<readonly HostReport[]>
-  /** Throws when removing this manager would risk the quorum. */
-  checkRemovable(node: NodeRecord): void
-  /** Throws when demoting this manager would risk the quorum. */
-  checkDemotable(node: NodeRecord): void
-}
 
 /** Longer node lists omit the health fields of workers, so that the largest allowed cluster still fits in one message. */
 const wholeLoadsMax = 5_000
 
 type NodeVerb = keyof typeof nodeVerbs
 
-export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
-  const { clock, store, survey, facts, submit, once } = world
+export function nodeHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<NodeVerb> {
+  const { clock, store, survey } = world
+  /** Asked once for each answer. */
+  const facts = (): LiveFacts => ({ ...world, isSilent: world.features().offers.unrecordedSilence() })
   const view = () => store.view()
   const shown = (ref: string, { principal }: CallContext): Node =>
     withOwnTasks(presentNode(view(), findNode(view(), ref), facts()), principal)
@@ -87,7 +78,7 @@ export function nodeHandlers(world: NodeHandlersWorld): Handlers<NodeVerb> {
       return shown(record.id, context)
     },
     'nodes.dials': (_, context) => survey.report(context),
-    'hosts.check': ({ ref }, context) => world.checkHosts(ref, context),
+    'hosts.check': ({ ref }, context) => checkHosts(world, ref, context),
     'nodes.remove': remove,
     'nodes.leave': ({ ref }, context) => remove({ ref, force: true }, context),
   }

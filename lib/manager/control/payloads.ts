@@ -5,6 +5,7 @@
 
 import { timingSafeEqual } from 'node:crypto'
 import type { Params } from '../../contract/control.js'
+import type { Filter } from '../../contract/objects.js'
 import type { Config, ConfigWithData, payloadVerbs, Secret } from '../../contract/payloads.js'
 import { checkLabels } from '../../model/check-node.js'
 import type { Config as ConfigRecord } from '../../model/config.js'
@@ -13,27 +14,29 @@ import { checkedNote } from '../../model/object-note.js'
 import { checkPayload, checkPayloadName, type PayloadKind } from '../../model/payload.js'
 import type { Secret as SecretRecord } from '../../model/secret.js'
 import { findConfig, findSecret } from '../../store/index.js'
-import type { View } from '../../store/view.js'
 import { within } from '../../store/within.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { ownCopy } from './present.js'
+import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
-
-export interface PayloadHandlersWorld extends Writer {
-  view(): View
-  /** Encrypts a secret's value so that only managers can read it. */
-  seal(id: string, data: Uint8Array): Uint8Array
-  open(secret: SecretRecord): Uint8Array
-}
 
 type PayloadVerb = keyof typeof payloadVerbs
 
-export function payloadHandlers({ view, submit, once, seal, open }: PayloadHandlersWorld): Handlers<PayloadVerb> {
+export function payloadHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<PayloadVerb> {
+  const { store, sealSecret: seal, openSecret: open } = world
+  const view = () => store.view()
   const secretOf = (ref: string, sight: Sight): SecretRecord => findSecret(within(view(), sight), ref)
   const configOf = (ref: string, sight: Sight): ConfigRecord => findConfig(within(view(), sight), ref)
-  const list = <T>(items: readonly T[]) => ({ items, version: view().version, stale: false })
+  const list = <Row extends SecretRecord | ConfigRecord, Item>(
+    rows: Iterable<Row>,
+    filter: Filter,
+    present: (row: Row) => Item,
+  ) => {
+    const found = [...rows].filter((each) => fits(each, filter)).sort(byName)
+    return { items: found.map(present), version: view().version, stale: false }
+  }
   return {
     'secrets.create': async (params, context) => {
       const id = idFrom(context.requestId)
@@ -46,13 +49,7 @@ export function payloadHandlers({ view, submit, once, seal, open }: PayloadHandl
       const value = open(secretOf(ref, context))
       return value.length === data.length && timingSafeEqual(value, data)
     },
-    'secrets.list': async ({ filter }, context) =>
-      list(
-        [...within(view(), context).secrets()]
-          .filter((each) => fits(each, filter))
-          .sort(byName)
-          .map(presentSecret),
-      ),
+    'secrets.list': async ({ filter }, context) => list(within(view(), context).secrets(), filter, presentSecret),
     'secrets.update': async ({ ref, labels }, context) => {
       const { id } = secretOf(ref, context)
       await submit([{ op: 'secret.update', id, labels }], context)
@@ -66,13 +63,7 @@ export function payloadHandlers({ view, submit, once, seal, open }: PayloadHandl
       return presentConfig(configOf(id, context))
     },
     'configs.get': async ({ ref }, context) => presentWhole(configOf(ref, context)),
-    'configs.list': async ({ filter }, context) =>
-      list(
-        [...within(view(), context).configs()]
-          .filter((each) => fits(each, filter))
-          .sort(byName)
-          .map(presentConfig),
-      ),
+    'configs.list': async ({ filter }, context) => list(within(view(), context).configs(), filter, presentConfig),
     'configs.update': async ({ ref, labels }, context) => {
       const { id } = configOf(ref, context)
       await submit([{ op: 'config.update', id, labels }], context)

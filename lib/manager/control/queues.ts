@@ -9,19 +9,15 @@ import type { Op } from '../../store/command.js'
 import { namespacesSeen } from '../../store/nouns/namespace/queries.js'
 import { emptyQueue } from '../../store/nouns/queue/moves.js'
 import { hasJobControl } from '../../store/nouns/queue/queries.js'
-import type { Store } from '../../store/store.js'
 import { pageOfJobs, presentJob, presentQueue, takenJob, takenJobOfLevel5 } from '../queues/present.js'
 import type { QueueKeeper } from '../queues/queue-keeper.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { answersOf } from './kv.js'
 import { requestIdIn } from './sight.js'
+import type { ControlWorld } from './world.js'
 import { submissionOf } from './writer.js'
 
-export interface QueueWorld {
-  readonly store: Store
-  readonly leaderWaitMs: number
-  leading(): boolean
-  linearizable(deadlineMs: number): Promise<void>
+export interface QueueWorld extends Pick<ControlWorld, 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   queueKeeper(): QueueKeeper
 }

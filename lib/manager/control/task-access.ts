@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import type { TaskAnswer, TaskRequest } from '../../contract/peers/task-access.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import type { Sight } from '../../model/namespace.js'
 import { type Task, taskId } from '../../model/task.js'
 import { findTask } from '../../store/index.js'
@@ -23,10 +23,10 @@ export async function* accessTask(
     new SkeinError('ERR_SKEIN_PRECONDITION', `task ${ref}: ${why}`, { what })
   if (node === undefined) throw refusal(`it has no node; see \`skein task why ${ref}\``, 'task is not running')
   if (node.state === 'down') throw refusal(`its node ${node.name} is down`, 'task is not running')
-  if (askTask === undefined || (softwareOf(node)?.level ?? 1) < 3)
+  if (askTask === undefined || nodeLevelOf(node) < 3)
     throw refusal(`the release on its node ${node.name} has no ${request.type}; upgrade that node`, 'driver')
   const hasSettings = request.type === 'exec' && (request.env ?? request.workingDir ?? request.user) !== undefined
-  if (hasSettings && (softwareOf(node)?.level ?? 1) < 5)
+  if (hasSettings && nodeLevelOf(node) < 5)
     throw refusal(
       `the release on its node ${node.name} has no env, workingDir and user for a command; upgrade that node`,
       'driver',

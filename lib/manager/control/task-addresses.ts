@@ -1,7 +1,7 @@
 /** The verb `tasks.addresses`: asks one node's proxy for addresses that lead to tasks. */
 import type { Params, Result } from '../../contract/control.js'
 import { isInCatalog } from '../../dispatcher/index.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import { findNode } from '../../store/index.js'
 import { within } from '../../store/within.js'
 import type { CallContext } from './handlers.js'
@@ -22,7 +22,7 @@ export async function taskAddresses(
     return task?.observed === 'running' && isInCatalog(view, task.service, task)
   })
   if (tasks.length === 0) return { addresses: {} }
-  if ((softwareOf(node)?.level ?? 1) < 5)
+  if (nodeLevelOf(node) < 5)
     return { addresses: {}, obstacle: `the release on node ${node.name} gives tasks no addresses; upgrade that node` }
   const { addresses = [], problem } = await proxies.ask(node, { type: 'addresses', tasks })
   return {

@@ -8,7 +8,7 @@ import type { EngineCalls, EngineMethod } from '../../drivers/engine-store.js'
 import { meetsConstraints } from '../../model/constraints.js'
 import { closedSocketWords, engineDriverOf } from '../../model/driver-status.js'
 import { digestForm } from '../../model/image.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import { type InNamespace, namespacesLevel } from '../../model/namespace.js'
 import type { Node } from '../../model/node.js'
 import type { View } from '../../store/view.js'
@@ -143,7 +143,7 @@ export class Engines {
    */
   nodes(constraints: readonly string[] = [], driver?: string, owner: InNamespace = {}): readonly Node[] {
     const hasEngine = (node: Node): boolean => {
-      if (owner.namespace !== undefined && (softwareOf(node)?.level ?? 1) < namespacesLevel) return false
+      if (owner.namespace !== undefined && nodeLevelOf(node) < namespacesLevel) return false
       const own = engineDriverOf(node)
       if (own === undefined || own !== (driver ?? own)) return false
       return !node.description?.driverStatus?.[own]?.trouble?.endsWith(closedSocketWords)

@@ -1,7 +1,7 @@
 /** What `skein why` says about the options that may answer a request before a task gets it. Pure. */
 import type { PathStep } from '../../contract/routes.js'
 import { isFailing } from '../../model/health.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import { namespaceOf } from '../../model/namespace.js'
 import { routeOptionFields } from '../../model/route-option-fields.js'
 import { isOutside, type RateLimit, resolveRateLimit } from '../../model/route-options.js'
@@ -31,7 +31,7 @@ function judgeRateLimit(view: View, limit: RateLimit): PathStep {
   const { requests, periodMs, burst } = resolveRateLimit(limit)
   const words = `each node has a rate limit for each client: ${requests} in ${periodMs / 1000} s, and ${burst} at once; further requests get 429`
   const { level } = routeOptionFields.rateLimit
-  const older = [...view.nodes()].filter((node) => node.state !== 'down' && (softwareOf(node)?.level ?? level) < level)
+  const older = [...view.nodes()].filter((node) => node.state !== 'down' && nodeLevelOf(node, level) < level)
   if (older.length === 0) return step(words)
   return step(
     `${words}; nodes of an earlier release apply no limit, so upgrade ${listed(older.map(({ name }) => name))}`,

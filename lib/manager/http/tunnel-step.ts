@@ -2,7 +2,7 @@
 import type { PathStep } from '../../contract/routes.js'
 import { dialLevel, dialRemedy } from '../../model/dials.js'
 import { listOf } from '../../model/host-measures.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import type { TaskPort } from '../../model/port.js'
 import type { NodeAnswer, Proxies } from './proxies.js'
@@ -28,7 +28,7 @@ export async function tunnelSteps(
   const taskOn = new Map(tasks.map(({ node, task }) => [node, task]))
   const ask = async (from: Node, to: Node): Promise<NodeAnswer> => {
     if (from.id === to.id) return { node: from }
-    if ((softwareOf(from)?.level ?? 1) < dialLevel) return { node: from, problem: 'it runs an older release', isUnknown: true }
+    if (nodeLevelOf(from) < dialLevel) return { node: from, problem: 'it runs an older release', isUnknown: true }
     return await proxies.ask(from, { type: 'tunnel', task: taskOn.get(to) ?? '', port })
   }
   const ways = await Promise.all(

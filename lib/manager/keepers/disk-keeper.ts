@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.js'
 import { disksLevel, filledDiskMessage } from '../../model/disk.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import { sourceOf } from '../../model/volume.js'
 import type { Change } from '../../store/changes.js'
@@ -128,5 +128,5 @@ export class DiskKeeper {
 }
 
 function measures(node: Node): boolean {
-  return (softwareOf(node)?.level ?? 1) >= disksLevel
+  return nodeLevelOf(node) >= disksLevel
 }

@@ -1,5 +1,5 @@
 import type { SlotVolume } from '../../drivers/engine-store.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import { isPath, marksLevel, mountAround, sourceOf, unseenMark } from '../../model/volume.js'
 import type { Op } from '../../store/command.js'
 import { boundVolumesOfTask, hasMarks, homeOf } from '../../store/nouns/volume/queries.js'
@@ -49,7 +49,7 @@ export function volumeKeeper(world: ControlWorld): Keeper {
     },
     gatherMs: firstPauseMs,
     async round(round) {
-      const nodes = engines.nodes().filter((node) => (softwareOf(node)?.level ?? 1) >= marksLevel)
+      const nodes = engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
       // A node that fails is asked again in the next round.
       const work = nodes.flatMap(({ id }) => [markData(engines, id, round), pruneSlots(engines, id, clean, round)])
       const isDone = (await Promise.allSettled(work)).every((result) => result.status === 'fulfilled' && result.value)

@@ -1,36 +1,26 @@
 /** Connects a manager's copies of the app's machines with the leader and with the other managers. */
 
 import { whenAborted } from '../../base/abort.js'
-import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
-import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
-import type { Random } from '../../base/random.js'
 import type { CallHead } from '../../contract/call.js'
 import type { OwnMachines } from '../../machines/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { RaftRunner } from '../../raft/runner/index.js'
 import { levelReached } from '../../store/level-reached.js'
 import type { MachineOp } from '../../store/nouns/machine/ops.js'
-import type { Accepted, Store, SubmitOptions } from '../../store/store.js'
+import type { Accepted, SubmitOptions } from '../../store/store.js'
+import type { FeatureWorld } from '../feature-list.js'
 import { CopyServer } from './copy-server.js'
 import { type Ask, type MachineRequest, readMachineRequest } from './requests.js'
 import { Router } from './router.js'
 
-export interface HubWorld {
-  readonly node: string
-  readonly clock: Clock
-  readonly random: Random
-  readonly logger: Logger
-  readonly store: Store
+export interface HubWorld
+  extends Pick<FeatureWorld, 'clock' | 'leaderNode' | 'leading' | 'logger' | 'managers' | 'node' | 'random' | 'store'> {
   readonly raft: Pick<RaftRunner, 'read' | 'hears'>
   readonly pool: Pick<LinkPool, 'call' | 'link'>
   readonly machines: Pick<OwnMachines, 'get' | 'named'>
-  /** Node ids. */
-  managers(): readonly string[]
-  leading(): boolean
-  leaderNode(): string | undefined
   /** Aborts when this manager's role changes. */
   term(): AbortSignal
 }

@@ -1,16 +1,15 @@
 /** The leader's side of an app's machines: passes each call to a working copy, which is normally its own. */
 
-import type { Clock } from '../../base/clock.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
-import type { Random } from '../../base/random.js'
 import type { CallHead } from '../../contract/call.js'
 import { countdown } from '../../contract/call-options.js'
 import type { Params, Result } from '../../contract/control.js'
 import type { CopyFault, MachineAnswer } from '../../contract/machines.js'
 import { plainName } from '../../model/machine.js'
 import type { Accepted, Store } from '../../store/index.js'
+import type { FeatureWorld } from '../feature-list.js'
 import {
   type Candidate,
   type Choice,
@@ -22,10 +21,7 @@ import {
 } from './choose-copy.js'
 import type { Ask, MachineCalls } from './requests.js'
 
-export interface RouterWorld {
-  readonly node: string
-  readonly clock: Clock
-  readonly random: Random
+export interface RouterWorld extends Pick<FeatureWorld, 'clock' | 'node' | 'random'> {
   readonly store: Pick<Store, 'view' | 'submit' | 'barrier'>
   readonly ask: Ask
   /** The other managers that answer now. */

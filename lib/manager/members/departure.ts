@@ -1,11 +1,8 @@
 /** A manager's graceful shutdown: transferring leadership and giving up its vote or, if it cannot return, leaving Raft. */
 
-import type { Clock } from '../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
-import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
-import type { Random } from '../../base/random.js'
 import type { CallHead } from '../../contract/call.js'
 import type { Params } from '../../contract/control.js'
 import type { Membership } from '../../dispatcher/index.js'
@@ -13,15 +10,12 @@ import { softwareOf } from '../../model/level.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { RaftRunner } from '../../raft/runner/index.js'
 import type { Store } from '../../store/store.js'
+import type { FeatureWorld } from '../feature-list.js'
 import type { RaftLinks } from '../replica/raft-links.js'
 import { isCaughtUp, type WantedMember } from './roles.js'
 import { planSuccession, type SuccessionView, successorOf } from './succession.js'
 
-export interface DepartureWorld {
-  readonly node: string
-  readonly clock: Clock
-  readonly random: Random
-  readonly logger: Logger
+export interface DepartureWorld extends Pick<FeatureWorld, 'clock' | 'logger' | 'node' | 'random'> {
   readonly raft: Pick<RaftRunner, 'status' | 'transferLeadership' | 'changeConf'>
   readonly links: Pick<RaftLinks, 'nodeOf'>
   readonly pool: Pick<LinkPool, 'link' | 'observe'>

@@ -1,18 +1,15 @@
 /** A killed in-memory manager can never vote again. The next manager that joins with its address or name replaces it. */
 
 import { messageOf, SkeinError } from '../../base/errors.js'
-import type { Logger } from '../../base/logger.js'
 import type { JoinRequest } from '../../contract/peers/join.js'
 import { heldName, type Node } from '../../model/node.js'
 import type { Store } from '../../store/store.js'
+import type { ControlWorld } from '../control/world.js'
 import { type RetireWorld, retire } from './retire.js'
 
-export interface ReplaceWorld extends RetireWorld {
+export interface ReplaceWorld extends RetireWorld, Pick<ControlWorld, 'checkRemovable' | 'logger'> {
   readonly store: Store
-  readonly logger: Logger
   isLinked(node: string): boolean
-  /** Throws when removing this manager would risk the quorum. */
-  checkRemovable(node: Node): void
 }
 
 type Newcomer = Pick<JoinRequest, 'id' | 'role' | 'name' | 'address' | 'isEphemeral'>

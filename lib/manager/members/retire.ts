@@ -1,14 +1,11 @@
-import type { Clock } from '../../base/clock.js'
 import { deferred } from '../../base/deferred.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Node } from '../../model/node.js'
 import type { Store } from '../../store/store.js'
+import type { ControlWorld } from '../control/world.js'
 
-export interface RetireWorld {
-  readonly clock: Clock
+export interface RetireWorld extends Pick<ControlWorld, 'clock' | 'term'> {
   readonly store: Pick<Store, 'view' | 'onChange' | 'submit'>
-  /** Aborts when this manager's leadership ends. */
-  term(): AbortSignal
 }
 
 /**

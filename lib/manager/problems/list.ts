@@ -126,9 +126,9 @@ function present(root: Dated, effects: readonly Dated[], isStale: boolean): Prob
     id,
     kind,
     severity,
-    title: cut(title),
-    detail: cut(detail),
-    remedy: cut(withFlag(root.remedy, root)),
+    title: shortened(title, textCharsMax),
+    detail: shortened(detail, textCharsMax),
+    remedy: shortened(withFlag(root.remedy, root), textCharsMax),
     since: new Date(root.sinceMs),
     ...inNamespace(scope),
     ...(service !== undefined && { service }),
@@ -144,6 +144,6 @@ function withFlag(text: string, { scope }: Dated): string {
   return withNamespaceFlag(text, inNamespace(scope)?.namespace)
 }
 
-function cut(text: string): string {
-  return text.length <= textCharsMax ? text : `${text.slice(0, textCharsMax - 1).toWellFormed()}…`
+export function shortened(text: string, charsMax: number): string {
+  return text.length <= charsMax ? text : `${text.slice(0, charsMax - 1).toWellFormed()}…`
 }

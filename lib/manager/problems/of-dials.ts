@@ -1,7 +1,7 @@
 /** Finds the nodes that must be dialled and cannot be. Pure. */
 
 import { closedRemedy, dialLevel } from '../../model/dials.js'
-import { softwareOf } from '../../model/level.js'
+import { nodeLevelOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import { askNode, closed, type Ending, recovered, unknown } from './answer.js'
 import type { Facts, Found } from './facts.js'
@@ -38,5 +38,5 @@ export const endOfDial: Ending = (facts, id) =>
   })
 
 function mustBeDialled(node: Node): boolean {
-  return node.role === 'manager' || (node.address !== '' && (softwareOf(node)?.level ?? dialLevel) < dialLevel)
+  return node.role === 'manager' || (node.address !== '' && nodeLevelOf(node, dialLevel) < dialLevel)
 }

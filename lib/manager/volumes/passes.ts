@@ -1,8 +1,6 @@
 /** Carries out one piece of a transfer's work, as `orchestrator/volumes/work` names it. */
 
 import { randomUUID } from 'node:crypto'
-import type { Clock } from '../../base/clock.js'
-import type { AskTask } from '../../contract/peers/task-access.js'
 import { levelOf } from '../../model/level.js'
 import { isMidway, saysDiskIsFull } from '../../model/restore.js'
 import { taskId } from '../../model/task.js'
@@ -13,21 +11,15 @@ import { tasksToPrepare } from '../../orchestrator/volumes/schedules.js'
 import { followersOf } from '../../orchestrator/volumes/targets.js'
 import type { Op } from '../../store/command.js'
 import { copiesDisplacedBy } from '../../store/nouns/transfer/queries.js'
-import type { Store } from '../../store/store.js'
 import type { View } from '../../store/view.js'
-import type { Engines } from '../engines/engines.js'
+import type { ControlWorld } from '../control/world.js'
 import { faultOfData } from './begin.js'
 import { bytesLeftIn, originOf, routeOf } from './places.js'
 import { damageOf, lackWithoutUndo } from './safeguards.js'
 import { fetchWithinMs, seenPlaces, sparingUncopied } from './seen-data.js'
 import { mayBeSame } from './verdict.js'
 
-export interface PassWorld {
-  readonly store: Store
-  readonly clock: Clock
-  readonly engines: Engines
-  readonly askTask?: AskTask | undefined
-}
+export type PassWorld = Pick<ControlWorld, 'askTask' | 'clock' | 'engines' | 'store'>
 
 /** An error that another attempt would meet again. */
 export class Hopeless extends Error {}

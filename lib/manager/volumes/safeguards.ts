@@ -5,7 +5,7 @@ import { memory } from '../../base/size-text.js'
 import type { DataPlace, DataSurvey } from '../../drivers/engine-data.js'
 import { rootName } from '../../files/sent-archive.js'
 import { isCopyPath } from '../../model/files.js'
-import { levelOf, softwareOf } from '../../model/level.js'
+import { levelOf, nodeLevelOf } from '../../model/level.js'
 import type { Node } from '../../model/node.js'
 import { noUndoWarning, safeguardsLevel } from '../../model/restore.js'
 import type { Spare, Transfer, TransferPlan } from '../../model/transfer.js'
@@ -92,7 +92,7 @@ export async function damageOf(
 }
 
 function canCheck(node: Node | undefined): node is Node {
-  return node !== undefined && (softwareOf(node)?.level ?? 1) >= safeguardsLevel
+  return node !== undefined && nodeLevelOf(node) >= safeguardsLevel
 }
 
 /** Undefined for an older release, and for data that cannot be walked in time. The passes then find out what is wrong. */

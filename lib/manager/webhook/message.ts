@@ -1,6 +1,7 @@
 /** The body that the webhook receives. Slack, Mattermost and Google Chat show its `text`; programs read `events`. Pure. */
 
 import { visible } from '../../base/visible.js'
+import { shortened } from '../problems/list.js'
 import type { Change } from './episodes.js'
 
 export interface Sender {
@@ -42,10 +43,6 @@ function lineOf(change: Change): string {
   const { severity, title, detail, remedy } = change.problem
   const head = `${severity === 'critical' ? '🔴 Critical' : '🟡 Warning'}: ${title}${detail && `: ${detail}`}`
   return `${shortened(head, lineCharsMax - Math.min(remedy.length, lineCharsMax / 2))} → ${shortened(remedy, lineCharsMax / 2)}`
-}
-
-function shortened(text: string, charsMax: number): string {
-  return text.length <= charsMax ? text : `${text.slice(0, charsMax - 1).toWellFormed()}…`
 }
 
 function eventOf(change: Change, { wallMs }: Sender): object {
