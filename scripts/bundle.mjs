@@ -83,7 +83,7 @@ export async function bundle(root) {
   await build({ ...common(root), ...restarted, plugins: [withoutComments, bundling] })
   const thread = {
     entryPoints: ['test/coordination/faulty-network.ts'],
-    outfile: join(root, 'dist', 'test', 'coordination', 'skein-thread.js'),
+    outfile: join(root, 'dist/test/coordination', 'skein-thread.js'),
   }
   await build({ ...common(root), ...thread, plugins: [withoutComments, bundling] })
   const types = join(out, 'types')

@@ -1,4 +1,4 @@
-// Bundles each lib/web/NAME/page/ (index.html, main.tsx and the styles that it imports) into one file, dist/npm/NAME.html.
+// Bundles each NAME/page/ (index.html, main.tsx and the styles that it imports) into one file, dist/npm/NAME.html.
 // A script in its folder lazy/ becomes dist/npm/NAME/SCRIPT.js, which the page loads only when it needs it.
 // Run alone, `node scripts/pages.mjs` rebuilds only the pages.
 import { createHash } from 'node:crypto'
@@ -6,13 +6,13 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from 'node:path'
 import { build } from 'esbuild'
 
+const pages = { dashboard: 'lib/web/dashboard/page', 'raft-lab': 'lib/web/raft-lab/page' }
+
 export async function bundlePages(root) {
-  const web = join(root, 'lib', 'web')
   const out = join(root, 'dist', 'npm')
   mkdirSync(out, { recursive: true })
-  for (const name of readdirSync(web)) {
-    const folder = join(web, name, 'page')
-    if (!existsSync(join(folder, 'index.html'))) continue
+  for (const [name, path] of Object.entries(pages)) {
+    const folder = join(root, path)
     const lazy = existsSync(join(folder, 'lazy')) ? readdirSync(join(folder, 'lazy')) : []
     writeFileSync(join(out, `${name}.html`), await pageOf(root, folder, lazy.length > 0))
     for (const file of lazy) {
